@@ -11,7 +11,6 @@
 
 #include "client/base/batch_request.h"
 #include "client/base/log_part.h"
-#include "common/version.h"
 #include "sim/cluster_fixture.h"
 
 namespace whale::sim::batches_test {
@@ -145,29 +144,6 @@ TEST_F(BatchesTest, ErrorsNameTheirCause) {
   EXPECT_TRUE(absl::IsNotFound(Get("a").status()));
 }
 
-TEST_F(BatchesTest, ClientOutlivesTheUpgradeThatBringsThem) {
-  setup_.server_versions = kOnlyVersion11;
-  Form(1, setup_);
-  const client::Operation typed{
-      .type = OperationType::kPut, .key = "t", .value = "v", .typed = true};
-  for (const absl::Status& status :
-       {Commit(Puts({"a"}, "v")).status, Do(typed).status}) {
-    EXPECT_TRUE(absl::IsUnimplemented(status)) << status;
-    EXPECT_THAT(std::string(status.message()), HasSubstr("raise-version"));
-  }
-  for (size_t i = 0; i < setup_.servers; ++i) {
-    cluster_->server(i).Install(kReleaseVersions);
-  }
-  RestartAll();
-  ASSERT_TRUE(Put("connected", "at version 11").ok());
-  ASSERT_TRUE(cluster_->coordinator().RaiseVersion().ok());
-  Run(2 * kSecond);
-  (void)Commit(Puts({"a"}, "v"));  // makes it fetch the map
-  Run(kSecond);
-  EXPECT_EQ(Do(typed).status, absl::OkStatus());
-  ExpectEverywhere("t", "v", /*typed=*/true);
-}
-
 TEST_F(BatchesTest, TypeSurvivesANewTtlAndCleaningButNotAPut) {
   Form(1, setup_);
   ASSERT_TRUE(Commit(Puts({"a", "b"}, "1", /*typed=*/true)).status.ok());
@@ -188,25 +164,6 @@ TEST_F(BatchesTest, TypeSurvivesANewTtlAndCleaningButNotAPut) {
   ExpectEverywhere("a", "1", /*typed=*/true);
   ExpectEverywhere("b", "string");
   EXPECT_GT(Do({.key = "a"}).lifetime_ms, 500'000);
-}
-
-TEST_F(BatchesTest, OldClientIsRefusedTypedValuesOnly) {
-  Form(1, setup_);
-  const uint64_t plain = Commit(Puts({"a", "b"}, "v")).version;
-  BatchRequest mixed = Puts({"c"}, "v");
-  mixed.Write({.type = OperationType::kPut, .key = "t", .typed = true});
-  const uint64_t typed = Commit(mixed).version;
-  client_ = cluster_->AddClient(kOnlyVersion11);
-  ExpectEverywhere("c", "v");
-  for (uint32_t id = 1; id <= setup_.servers; ++id) {
-    EXPECT_TRUE(absl::IsInvalidArgument(Get("t", id).status()));
-  }
-  EXPECT_TRUE(absl::IsInvalidArgument(
-      Do({.type = OperationType::kAppend, .key = "t"}).status));
-  StartReadLog(plain);
-  EXPECT_EQ(Await().value.size(), typed - plain);
-  StartReadLog(typed);
-  EXPECT_TRUE(absl::IsInvalidArgument(Await().status));
 }
 
 TEST_F(BatchesTest, KeyTagsSurviveTheLossOfTheStore) {
@@ -231,12 +188,8 @@ TEST_F(BatchesTest, KeyTagsSurviveTheLossOfTheStore) {
     Run(kSecond);
   }
   Run(5 * kSecond);
-  (void)cluster_->coordinator().RaiseVersion();
   client_ = cluster_->AddClient();
   for (const std::string& key : keys) ExpectEverywhere(key, "v");
-  client_ = cluster_->AddClient(kOnlyVersion11);
-  EXPECT_THAT(std::string(Get("plain").status().message()),
-              HasSubstr("version 11"));
 }
 
 TEST_F(BatchesTest, ReadOfTheLogWaitsForARecordOrItsTime) {

@@ -93,16 +93,13 @@ TEST_F(LifetimesTest, WeakReadsDoNotServeAnExpiredKey) {
 }
 
 TEST_F(LifetimesTest, TtlKeepsItsLengthWhileTheClockJumps) {
-  for (const VersionRange versions : {kUpToVersion16, kReleaseVersions}) {
-    SCOPED_TRACE(versions.newest);
-    Form(1, {.shards = 2, .server_versions = versions});
-    ClockFaults faults(cluster_.get(), /*seed=*/1);
-    faults.Start();
-    Run(40 * kSecond);
-    EXPECT_EQ(faults.problem(), "");
-    EXPECT_GT(faults.expired_keys(), 10u);
-    EXPECT_EQ(cluster_->Failure(), "");
-  }
+  Form(1, {.shards = 2});
+  ClockFaults faults(cluster_.get(), /*seed=*/1);
+  faults.Start();
+  Run(40 * kSecond);
+  EXPECT_EQ(faults.problem(), "");
+  EXPECT_GT(faults.expired_keys(), 10u);
+  EXPECT_EQ(cluster_->Failure(), "");
 }
 
 // These faults set the clock back and restart all servers twice, 2 s apart. The

@@ -146,7 +146,6 @@ TEST_F(ScansTest, ClientWithTheMapFromBeforeASplitGetsAllKeys) {
   EXPECT_EQ(Scan(), Stored());
   proto::SplitRequest request;
   request.set_shards(3);
-  request.set_end_old_clients(true);
   request.set_end_atomicity(true);
   ASSERT_TRUE(cluster_->coordinator().Split(request).ok());
   ASSERT_TRUE(Await([this] {
@@ -253,7 +252,6 @@ TEST_F(NearScansTest, ScansSeeEachKeyThroughoutASplit) {
   ScanUntilNear();
   proto::SplitRequest request;
   request.set_shards(2);
-  request.set_end_old_clients(true);
   request.set_end_atomicity(true);
   ASSERT_TRUE(cluster_->coordinator().Split(request).ok());
   for (int i = 0; CountsOf(*cluster_->store().state()).kept < 2; ++i) {

@@ -33,7 +33,6 @@ void Splitter::Ask(uint32_t shards) {
   proto::SplitRequest request;
   request.set_shards(shards);
   request.set_cancel(shards == 0);
-  request.set_end_old_clients(true);
   request.set_end_atomicity(true);
   const absl::Status status = cluster_->coordinator().Split(request);
   cluster_->world().Trace(

@@ -7,7 +7,6 @@
 #include <map>
 #include <string>
 
-#include "common/version.h"
 #include "node/hand_over.h"
 #include "sim/checkers/history.h"
 #include "sim/checkers/linearizability.h"
@@ -104,12 +103,6 @@ class StopTest : public ClusterTest {
 
 TEST_F(StopTest, RollingRestartFailsNoOperationAndWaitsForNoLease) {
   RestartEachUnderLoad(WithLongLease());
-}
-
-TEST_F(StopTest, RollingRestartAtVersion11) {
-  ClusterSetup setup = WithLongLease();
-  setup.server_versions = kOnlyVersion11;
-  RestartEachUnderLoad(setup);
 }
 
 TEST_F(StopTest, RollingRestartWithDisksThatLag) {
@@ -221,7 +214,7 @@ TEST_F(StopTest, ServerWaitsOnlySoLongForALearner) {
   EXPECT_EQ(cluster_->server(1).stop_state(), State::kTookTooLong);
 }
 
-TEST(HandOver, OldCoordinatorIsNotWaitedFor) {
+TEST(HandOver, CoordinatorThatOffersNoneIsNotWaitedFor) {
   node::HandOver hand_over;
   proto::Directive directive;
   directive.set_hand_over(proto::HAND_OVER_OFFERED);

@@ -3,9 +3,9 @@
 #include <optional>
 #include <string>
 
-#include "common/version.h"
 #include "gmock/gmock.h"
 #include "sim/cluster_fixture.h"
+#include "sim/old_data.h"
 
 namespace whale::sim::store_test {
 namespace {
@@ -58,7 +58,6 @@ TEST_F(StoreTest, ServersServeThroughAnEmptyStoreAndItsRecovery) {
   EXPECT_TRUE(Put("key", "newer").ok());
 }
 
-// Earlier releases refuse every server if their store is empty.
 TEST_F(StoreTest, RefusalIsFinalOnlyFromTheServersOwnCluster) {
   FormOneShard();
   proto::Directive refusal;
@@ -107,10 +106,9 @@ TEST_F(StoreTest, LostShardServesAgainWithHigherVersions) {
   EXPECT_EQ(cluster_->Failure(), "");
 }
 
-// The mark is from before the cluster had version 13.
+// Only the store of an old cluster has the mark.
 TEST_F(StoreTest, LossMarkReachesThePoolsWithAnUpgrade) {
-  Form(1,
-       {.shards = 1, .server_versions = {kReleaseVersions.oldest, kVersion12}});
+  Form(1, {.shards = 1});
   ASSERT_TRUE(Put("key", "old").ok());
   for (size_t i = 0; i < 3; ++i) Restart(i, /*without_pool=*/true);
   Run(kSecond);
@@ -124,15 +122,15 @@ TEST_F(StoreTest, LossMarkReachesThePoolsWithAnUpgrade) {
   const uint64_t before = mark();
   ASSERT_GT(before, 0U);
 
-  for (size_t i = 0; i < 3; ++i) {
-    cluster_->CrashServer(i, /*power=*/false);
-    cluster_->server(i).Install(SpokenVersions());
-    cluster_->StartServer(i);
-    Run(kSecond);
-    AwaitWhole();
-  }
-  ASSERT_EQ(cluster_->coordinator().RaiseVersion(), absl::OkStatus());
+  cluster_->coordinator().Crash();
+  for (size_t i = 0; i < 3; ++i) cluster_->CrashServer(i, /*power=*/false);
   Run(kSecond);
+  MakeClusterOld(kLossMarksFrom - 1, cluster_.get());
+  for (size_t i = 0; i < 3; ++i) cluster_->StartServer(i);
+  EXPECT_EQ(cluster_->server(1).pool()->loss_mark(), 0U);
+  cluster_->coordinator().Start();
+  Run(kSecond);
+  AwaitWhole();
   EXPECT_EQ(mark(), before);
 
   cluster_->coordinator().Crash();

@@ -1,9 +1,7 @@
 // Servers get a new release one after the other, and then the cluster a new
 // version. The coordinator has the new release from the beginning.
-#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <array>
 #include <cstddef>
 #include <string>
 
@@ -13,7 +11,7 @@
 namespace whale::sim::upgrade_test {
 namespace {
 
-constexpr VersionRange kOld = kOnlyVersion11;
+constexpr VersionRange kOld = kOnlyVersion20;
 constexpr VersionRange kNew = kReleaseVersions;
 
 class UpgradeTest : public ClusterTest {
@@ -46,44 +44,23 @@ class UpgradeTest : public ClusterTest {
     } while (!cluster_->IsWhole());
   }
 
-  // Returns true if backups have volatile delivery cells.
-  bool StoresCells() {
-    for (int i = 0; i < 40; ++i) EXPECT_TRUE(Put("key", "value").ok());
-    Run(10 * kMillisecond);
-    uint64_t cells = 0;
-    for (size_t i = 0; i < cluster_->server_count(); ++i) {
-      cells += cluster_->server(i).server()->counters().stored_cells;
-    }
-    return cells > 0;
-  }
-  absl::Status Register() {
-    return client_->core()->Register(
-        {.base = memory_.data(), .length_bytes = memory_.size()});
-  }
-
-  std::array<std::byte, 64> memory_{};
   int installed_ = 0;
 };
 
-TEST_F(UpgradeTest, NewMessagesAreSentOnceAllServersKnowThem) {
+TEST_F(UpgradeTest, VersionRisesOnceAllServersSpeakIt) {
   FormOld(1);
   for (size_t server = 0; server < 3; ++server) {
     EXPECT_FALSE(cluster_->coordinator().RaiseVersion().ok());
     ASSERT_NO_FATAL_FAILURE(Install(server, kNew));
-    EXPECT_FALSE(StoresCells());
     EXPECT_EQ(cluster_->server(server).pool()->version(), kOld.newest);
   }
   EXPECT_EQ(cluster_->Failure(), "");
-  EXPECT_THAT(std::string(Register().message()),
-              ::testing::HasSubstr("whale admin raise-version"));
   EXPECT_TRUE(cluster_->coordinator().RaiseVersion().ok());
   Run(kSecond);
   for (size_t server = 0; server < 3; ++server) {
     EXPECT_EQ(cluster_->server(server).pool()->version(), kNew.newest);
   }
   ASSERT_NO_FATAL_FAILURE(Install(1, kNew));
-  EXPECT_TRUE(StoresCells());
-  EXPECT_TRUE(Register().ok());
   EXPECT_EQ(cluster_->Failure(), "");
 }
 
@@ -92,7 +69,7 @@ TEST_F(UpgradeTest, NewClientOutlivesTheEndOfOldClients) {
   for (const size_t server : {0, 1, 2}) {
     ASSERT_NO_FATAL_FAILURE(Install(server, kNew));
   }
-  // Its connections are of version 11.
+  // Its connections are of the old version.
   ASSERT_TRUE(
       cluster_->coordinator().RaiseVersion(/*end_old_clients=*/true).ok());
   Run(kSecond);

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "common/version.h"
 #include "pmem/media_model.h"
 #include "replica/cells.h"
 #include "sim/cluster_fixture.h"
@@ -38,8 +37,7 @@ class VolatileCellsTest : protected Media, public ClusterTest {
   }
 
   // Bytes that one host's media write per byte of record, for lone puts.
-  double Amplification(uint32_t shards, VersionRange versions,
-                       uint64_t seed = 1) {
+  double Amplification(uint32_t shards, uint64_t seed = 1) {
     constexpr int kPuts = 1200;
     constexpr uint64_t kRecordBytes = 160;
     ClusterSetup setup = OnPersistentMemory();
@@ -49,7 +47,6 @@ class VolatileCellsTest : protected Media, public ClusterTest {
     setup.segment_slots = shards * (shards < 10 ? 16 : 7);
     setup.ring_slots = 64;
     setup.lease_us = 2'000'000;
-    setup.server_versions = versions;
     Form(seed, setup);
     const auto put = [&](int number) {
       const std::string key = absl::StrCat(100'000 + number);
@@ -125,45 +122,38 @@ class VolatileCellsTest : protected Media, public ClusterTest {
   std::vector<std::string> values_;
 };
 
-TEST_F(VolatileCellsTest, AmplificationOfManyShardsFallsByAFifth) {
-  const double before = Amplification(72, kOnlyVersion11);
-  const double after = Amplification(72, kReleaseVersions);
-  RecordProperty("amplification", absl::StrCat(before, " to ", after));
-  EXPECT_LE(after, 0.8 * before);
-  EXPECT_GE(after, 1);
+// With the cells in the pool, it would be above 3.
+TEST_F(VolatileCellsTest, AmplificationOfManyShardsIsLow) {
+  const double amplification = Amplification(72);
+  RecordProperty("amplification", absl::StrCat(amplification));
+  EXPECT_LE(amplification, 2.5);
+  EXPECT_GE(amplification, 1);
 }
 
-TEST_F(VolatileCellsTest, AmplificationOfFewShardsDoesNotRise) {
-  constexpr int kSeeds = 8;
-  double before = 0;
-  double after = 0;
-  for (int seed = 1; seed <= kSeeds; ++seed) {
-    before += Amplification(3, kOnlyVersion11, seed) / kSeeds;
-    after += Amplification(3, kReleaseVersions, seed) / kSeeds;
-  }
-  RecordProperty("amplification", absl::StrCat(before, " to ", after));
+TEST_F(VolatileCellsTest, AmplificationOfFewShardsIsNearOne) {
   // Single seeds differ by 2 %, in either direction.
-  EXPECT_LE(after, 1.01 * before);
+  constexpr int kSeeds = 8;
+  double amplification = 0;
+  for (int seed = 1; seed <= kSeeds; ++seed)
+    amplification += Amplification(3, seed) / kSeeds;
+  RecordProperty("amplification", absl::StrCat(amplification));
+  EXPECT_LE(amplification, 1.1);
 }
 
 TEST_F(VolatileCellsTest, ChainAndProgressCellsStayOutOfThePool) {
-  for (const VersionRange versions : {kOnlyVersion11, kReleaseVersions}) {
-    ClusterSetup setup = OnPersistentMemory();
-    setup.server_versions = versions;
-    Form(1, setup);
-    ASSERT_TRUE(Put("key", std::string(2000, 'v')).ok());
-    Run(kSecond);
-    const proto::ShardReport& report =
-        cluster_->server(0).server()->last_report().shards(0);
-    EXPECT_EQ(report.replicated(), report.committed());
-    const Epoch epoch(report.epoch());
-    const auto progress = replica::NewestWhole<replica::ProgressCell>(
-        cluster_->server(0).pool()->Area(kShard).progress_cells, epoch);
-    const auto chain = replica::NewestWhole<replica::ChainCell>(
-        cluster_->server(2).pool()->Area(kShard).chain_cells, epoch);
-    EXPECT_EQ(progress.has_value(), versions == kOnlyVersion11);
-    EXPECT_EQ(chain.has_value(), versions == kOnlyVersion11);
-  }
+  Form(1, OnPersistentMemory());
+  ASSERT_TRUE(Put("key", std::string(2000, 'v')).ok());
+  Run(kSecond);
+  const proto::ShardReport& report =
+      cluster_->server(0).server()->last_report().shards(0);
+  EXPECT_EQ(report.replicated(), report.committed());
+  const Epoch epoch(report.epoch());
+  const auto progress = replica::NewestWhole<replica::ProgressCell>(
+      cluster_->server(0).pool()->Area(kShard).progress_cells, epoch);
+  const auto chain = replica::NewestWhole<replica::ChainCell>(
+      cluster_->server(2).pool()->Area(kShard).chain_cells, epoch);
+  EXPECT_FALSE(progress.has_value());
+  EXPECT_FALSE(chain.has_value());
 }
 
 TEST_F(VolatileCellsTest, CorruptByteAfterTheStoredCellLosesNothing) {

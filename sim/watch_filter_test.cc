@@ -12,7 +12,6 @@
 #include "client/base/batch_request.h"
 #include "client/readers/watcher.h"
 #include "common/prng.h"
-#include "common/version.h"
 #include "proto/shard_counts.h"
 #include "sim/cluster_fixture.h"
 
@@ -117,13 +116,6 @@ TEST_F(FilteredWatchTest, QuietWatchesGetLittleAndStayAheadOfTheCleaner) {
   EXPECT_LT(BytesForOtherKeys(), 10'000U);
 }
 
-TEST_F(FilteredWatchTest, OldServersGetNoFilter) {
-  setup_.server_versions = kUpToVersion14;
-  Begin();
-  Watch("quiet/");
-  EXPECT_GT(BytesForOtherKeys(), 1'000'000U);
-}
-
 TEST_F(FilteredWatchTest, NewWatchSharesNoReadThatSkipsItsKeys) {
   Begin();
   for (const std::string& prefix : {std::string("a"), std::string(300, 'b'),
@@ -159,7 +151,6 @@ TEST_F(FilteredWatchTest, NoChangeIsSkippedInSplitsAndFailovers) {
   ExpectAllSeen();
   proto::SplitRequest split;
   split.set_shards(3);
-  split.set_end_old_clients(true);
   split.set_end_atomicity(true);
   ASSERT_TRUE(cluster_->coordinator().Split(split).ok());
   WriteMix();

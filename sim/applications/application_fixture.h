@@ -61,7 +61,6 @@ class ApplicationTest : public ClusterTest {
   void BeginSplit(uint32_t shards) {
     proto::SplitRequest request;
     request.set_shards(shards);
-    request.set_end_old_clients(true);
     request.set_end_atomicity(true);
     ASSERT_EQ(cluster_->coordinator().Split(request), absl::OkStatus());
   }

@@ -8,7 +8,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -320,11 +319,9 @@ TEST_F(ContentionTest, GrantThatIsReadAfterAPauseDoesNotCount) {
   EXPECT_TRUE(next.believes());
 }
 
-// The parameters are the error of the coordinator's clock, in milliseconds, and
-// the cluster version.
-class WrongClockTest
-    : public ContentionTest,
-      public ::testing::WithParamInterface<std::tuple<int64_t, uint32_t>> {
+// The parameter is the error of the coordinator's clock, in milliseconds.
+class WrongClockTest : public ContentionTest,
+                       public ::testing::WithParamInterface<int64_t> {
  protected:
   static constexpr int64_t kTtlNs = 20 * kSecond;
   // 2 % of it are more than a holder leaves for differences between clocks.
@@ -336,7 +333,6 @@ class WrongClockTest
     Prng random(1);
     UseShippedDefaults(random, &setup);
     setup.min_replicas = min_replicas;
-    setup.server_versions.newest = std::get<1>(GetParam());
     Form(1, setup);
     Run(3 * kSecond);
     // Without a coordinator, only clients that are connected continue.
@@ -350,7 +346,7 @@ class WrongClockTest
     cluster_->network().CutLink(kCoordinatorNode, server);
     if (reports_too) cluster_->network().CutLink(server, kCoordinatorNode);
     cluster_->coordinator().Crash();
-    cluster_->coordinator().SetClockError(std::get<0>(GetParam()));
+    cluster_->coordinator().SetClockError(GetParam());
     cluster_->coordinator().Start();
     Run(kSilenceNs);
   }
@@ -380,17 +376,15 @@ class WrongClockTest
 
   int64_t granted_ns_ = 0;
 };
-INSTANTIATE_TEST_SUITE_P(
-    AheadAndBehind, WrongClockTest,
-    ::testing::Combine(::testing::Values(120'000, -120'000),
-                       ::testing::Values(kVersion16, kVersion17)));
+INSTANTIATE_TEST_SUITE_P(AheadAndBehind, WrongClockTest,
+                         ::testing::Values(120'000, -120'000));
 
 TEST_P(WrongClockTest, CoordinatorReturns) {
   Begin(/*min_replicas=*/2);
   cluster_->coordinator().Crash();
   Run(kSilenceNs);
   Grant();
-  cluster_->coordinator().SetClockError(std::get<0>(GetParam()));
+  cluster_->coordinator().SetClockError(GetParam());
   cluster_->coordinator().Start();
   ExpectWholeTtl();
 }
@@ -449,7 +443,7 @@ TEST_P(WrongClockTest, MemberRestartsWhileTheShardLeadsGrantsAndFailsOver) {
   for (size_t i = 0; i < 3; ++i) cluster_->StartServer(i);
   Run(5 * kSecond);
   // The lead stays, even if the coordinator's clock then overtakes the shard's.
-  cluster_->coordinator().SetClockError(std::get<0>(GetParam()));
+  cluster_->coordinator().SetClockError(GetParam());
   Run(10 * kSecond);
   const uint32_t server = Primary();
   cluster_->StartServer(CrashPrimary());

@@ -92,21 +92,16 @@ class OneClockTest : public testing::Test {
   std::shared_ptr<ClientNode> client_;
 };
 
-// The first run shows that the probe sees the fault.
-TEST_F(OneClockTest, LockHasOneHolderAfterARebootFromVersion17On) {
-  for (const VersionRange versions : {kUpToVersion16, kReleaseVersions}) {
-    setup_.server_versions = versions;
-    BeginSetBack();
-    const size_t rebooted = rig_->Member(0);
-    rig_->Restart({rebooted}, 10 * kSecond, /*with_coordinator=*/true);
-    ASSERT_EQ(rig_->Member(0), rebooted);
-    const LockProbe lock(&rig_->cluster(), &rig_->checker());
-    rig_->Await("the lock is taken", [&] { return lock.grants() == 1; });
-    rig_->RestartGracefully(rebooted);
-    rig_->Await("it is taken again", [&] { return lock.grants() == 2; });
-    EXPECT_EQ(rig_->Finish(),
-              versions.Has(kVersion17) ? "" : "two owners hold the lock");
-  }
+TEST_F(OneClockTest, LockHasOneHolderAfterAReboot) {
+  BeginSetBack();
+  const size_t rebooted = rig_->Member(0);
+  rig_->Restart({rebooted}, 10 * kSecond, /*with_coordinator=*/true);
+  ASSERT_EQ(rig_->Member(0), rebooted);
+  const LockProbe lock(&rig_->cluster(), &rig_->checker());
+  rig_->Await("the lock is taken", [&] { return lock.grants() == 1; });
+  rig_->RestartGracefully(rebooted);
+  rig_->Await("it is taken again", [&] { return lock.grants() == 2; });
+  EXPECT_EQ(rig_->Finish(), "");
 }
 
 // With a short TTL, the holder's fixed 2 s would cover the rates, too.
@@ -154,14 +149,11 @@ TEST_F(OneClockTest, WriteRightAfterAStoppedClockSetsTheBackups) {
 TEST_F(OneClockTest, TtlOfARequestThatCameDuringAPauseBeginsAfterIt) {
   RunOnVms(/*long_lease=*/true, &setup_);
   setup_.pauses_stop_clocks = false;
-  for (const VersionRange versions : {kUpToVersion16, kReleaseVersions}) {
-    setup_.server_versions = versions;
-    Begin();
-    rig_->cluster().world().After(4900 * kMillisecond,
-                                  [this] { rig_->probe().Put(3 * kSecond); });
-    PausePrimary();
-    EXPECT_EQ(rig_->Finish(), "");
-  }
+  Begin();
+  rig_->cluster().world().After(4900 * kMillisecond,
+                                [this] { rig_->probe().Put(3 * kSecond); });
+  PausePrimary();
+  EXPECT_EQ(rig_->Finish(), "");
 }
 
 // By the clock from before the pause, a new TTL would be 5 s short, and a kept

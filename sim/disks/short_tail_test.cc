@@ -105,17 +105,6 @@ TEST_F(ShortTailTest, CutIsStoredWithoutTheEndIfNoSourceReplies) {
   ExpectServes();
 }
 
-TEST_F(ShortTailTest, ServersOfAnEarlierReleaseAreNotWaitedFor) {
-  ClusterSetup setup = OnDisks();
-  setup.server_versions = kUpToVersion19;
-  for (const size_t upgraded : {0, 1}) {
-    ASSERT_NO_FATAL_FAILURE(CutPowerDuringWrites(setup, {2, 3}, 1000));
-    cluster_->server(upgraded).Install(kReleaseVersions);
-    EXPECT_LT(StartUntilStored(), 100 * kMillisecond);
-    ExpectServes();
-  }
-}
-
 // With an interval, a stalled disk can be behind by a whole window. One round
 // trip for each of its records would take 40 s.
 TEST_F(ShortTailTest, FullWindowOfSmallRecordsCrossesZonesInBulk) {

@@ -55,17 +55,13 @@ TEST_F(ProcessGoneTest, StatusNamesTheEvidenceAndTheLength) {
   EXPECT_THAT(Status().suspicions(), IsEmpty());
 }
 
-TEST_F(ProcessGoneTest, LeaseDecidesByPolicyAndBeforeVersion13) {
-  ClusterSetup by_policy = Usual();
-  by_policy.fast_failover = false;
-  ClusterSetup by_version = Usual();
-  by_version.server_versions.newest = kVersion12;
-  for (const ClusterSetup& setup : {by_policy, by_version}) {
-    Start(setup);
-    cluster_->CrashServer(2, /*power=*/false);
-    EXPECT_GE(AwaitExclusion(3), kLeaseNs * 3 / 4);
-    EXPECT_FALSE(IsMember(3));
-  }
+TEST_F(ProcessGoneTest, LeaseDecidesByPolicy) {
+  ClusterSetup setup = Usual();
+  setup.fast_failover = false;
+  Start(setup);
+  cluster_->CrashServer(2, /*power=*/false);
+  EXPECT_GE(AwaitExclusion(3), kLeaseNs * 3 / 4);
+  EXPECT_FALSE(IsMember(3));
 }
 
 TEST_F(ProcessGoneTest, NewCoordinatorNeedsNoGrace) {

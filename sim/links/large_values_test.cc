@@ -4,7 +4,6 @@
 #include <string>
 
 #include "common/units.h"
-#include "common/version.h"
 #include "proto/pushed_values.h"
 #include "sim/links/link_fixture.h"
 #include "sim/rare_hits.h"
@@ -37,15 +36,6 @@ TEST_F(LargeValuesTest, AllReplicasHaveAValueAfterOneTransfer) {
   Start(OverTcp(5, 100));
   // One transfer takes 20 ms.
   EXPECT_LT(ReplicatedNs(250'000), 26 * kMillisecond);
-}
-
-TEST_F(LargeValuesTest, OlderClusterHasNoPieces) {
-  ClusterSetup setup = OverTcp(3, 100);
-  setup.server_versions = kUpToVersion18;
-  Start(setup);
-  const uint64_t before = Pieces();
-  EXPECT_GT(ReplicatedNs(250'000), 40 * kMillisecond);
-  EXPECT_EQ(Pieces(), before);
 }
 
 TEST_F(LargeValuesTest, ReplicatedPutTakesOneHopForEachReplica) {

@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "common/version.h"
 #include "control/core/state/policy.h"
 #include "proto/shard_counts.h"
 #include "sim/links/link_fixture.h"
@@ -165,7 +164,6 @@ TEST_F(MarksTest, BothHalvesOfASplitHaveMarks) {
   ExpectBothRoutes();
   proto::SplitRequest request;
   request.set_shards(2);
-  request.set_end_old_clients(true);
   request.set_end_atomicity(true);
   ASSERT_EQ(cluster_->coordinator().Split(request), absl::OkStatus());
   ASSERT_TRUE(Await(30 * kSecond, [this] {
@@ -191,25 +189,6 @@ TEST_F(MarksTest, LimitThatAnOperatorChoosesNeverChanges) {
   EXPECT_EQ(ShareByMetadata(), 100U);
   AwaitRoute(/*by_value=*/true);
   EXPECT_EQ(ShareByMetadata(), 100U);
-}
-
-TEST_F(MarksTest, NoMarkBeforeTheClusterHasVersion19) {
-  ClusterSetup setup = Switching();
-  setup.server_versions = kUpToVersion18;
-  Start(setup);
-  for (size_t server = 0; server < 4; ++server) {
-    cluster_->CrashServer(server, /*power=*/false);
-    cluster_->server(server).Install(kReleaseVersions);
-    cluster_->StartServer(server);
-    Run(kSecond);
-    ASSERT_TRUE(Await(20 * kSecond, [this] { return cluster_->IsWhole(); }));
-    EXPECT_EQ(ShareByMetadata(), 100U);
-  }
-  ASSERT_TRUE(cluster_->coordinator().RaiseVersion().ok());
-  Write(100);
-  Run(kSecond);
-  ExpectBothRoutes();
-  ExpectValuesEverywhere();
 }
 
 TEST_F(MarksTest, RealRuleSendsByValueOnlyWhileTheLoadIsEven) {

@@ -61,7 +61,6 @@ TEST_F(FarServerTest, SplitEndsWithoutARestartOrARevocation) {
   Run(3 * kSecond);
   proto::SplitRequest split;
   split.set_shards(2);
-  split.set_end_old_clients(true);
   split.set_end_atomicity(true);
   ASSERT_EQ(cluster_->coordinator().Split(split), absl::OkStatus());
   for (int i = 0; i < 60 && (i == 0 || Status().has_split()); ++i) {

@@ -1,6 +1,6 @@
 // Where messages are costly, news for which nobody waits is sent late. What
-// that saves, and that those who do wait lose nothing. A cluster of version 14
-// sends all news early, and is the baseline.
+// that saves, and that those who do wait lose nothing. The baseline is a fabric
+// whose messages are just cheap enough that all news is sent early.
 #include <gtest/gtest.h>
 
 #include <cstdint>
@@ -18,6 +18,12 @@ class LateNewsTest : public HealthTest {
     setup.network.news_delay_ns = kMillisecond;
     setup.by_value_max_bytes = ByValueMaxBytesOf("tcp");
     setup.has_shipped_inline_limit = true;
+    return setup;
+  }
+
+  static ClusterSetup WithEarlyNews() {
+    ClusterSetup setup = OverTcp();
+    --setup.network.news_delay_ns;
     return setup;
   }
 
@@ -65,7 +71,7 @@ class LateNewsTest : public HealthTest {
       return sum_ns;
     };
     const int64_t late_ns = total_ns();
-    setup.server_versions.newest = kVersion14;
+    setup = WithEarlyNews();
     const int64_t early_ns = total_ns();
     EXPECT_LE(late_ns, early_ns + early_ns / 10);
   }
@@ -94,10 +100,8 @@ TEST_F(LateNewsTest, PutSendsLittleElseOnFreshAndCleanedDisks) {
   EXPECT_LE(SentPerPut(1000), kMaxSentPerPut + kFlushes);
 }
 
-TEST_F(LateNewsTest, NewsIsEarlyOnCheapFabricsAndBeforeVersion15) {
-  ClusterSetup old = OverTcp();
-  old.server_versions.newest = kVersion14;
-  for (const ClusterSetup& setup : {Usual(), old}) {
+TEST_F(LateNewsTest, NewsIsEarlyOnCheapFabrics) {
+  for (const ClusterSetup& setup : {Usual(), WithEarlyNews()}) {
     Start(setup);
     EXPECT_GT(SentPerPut(), kMaxSentPerPut + 2);
     ASSERT_TRUE(Put("key", "value").ok());

@@ -169,15 +169,5 @@ TEST_F(SecondMemberTest, OldStoreStartsNoSecondHistory) {
   }
 }
 
-TEST_F(SecondMemberTest, ServersOfAnEarlierReleaseWait) {
-  ClusterSetup setup = Usual();
-  setup.server_versions = kUpToVersion13;
-  StartWithTwo(setup);
-  Unplug(2);
-  Restart(3);
-  EXPECT_FALSE(Serves(6 * kSecond));
-  EXPECT_THAT(WhyNot(), HasSubstr("bring one of those servers back"));
-}
-
 }  // namespace
 }  // namespace whale::sim::second_member_test

@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "sim/old_data.h"
 #include "sim/recovery/recovery_fixture.h"
 
 namespace whale::sim::branches_test {
@@ -143,16 +144,12 @@ TEST_F(BranchesTest, MarkedStoreWaitsForAllMembers) {
 }
 
 TEST_F(BranchesTest, UpgradeBringsIdsAndAMissingOneStopsNothing) {
-  ClusterSetup setup = FourServers();
-  setup.server_versions = kUpToVersion14;
-  StartOn({{1, 2, 3}}, setup);
+  StartOn({{1, 2, 3}});
   KillAll();
-  for (uint32_t id = 1; id <= 4; ++id) ServerOf(id).Install(kReleaseVersions);
-  StartAndWait({1, 2, 3, 4});
-  EXPECT_THAT(ReportOf(1).lineage(), SizeIs(0));
-  ASSERT_EQ(cluster_->coordinator().RaiseVersion(), absl::OkStatus());
-  Run(kSecond);
+  MakeClusterOld(kEpochIdsFrom - 1, cluster_.get());
   CopyPool(2);
+  StartAndWait({1, 2, 3, 4});
+  EXPECT_THAT(ReportOf(1).lineage(), SizeIs(1));
   Fork(1);
   PutPoolBack(2);
   StartAndWait({2});

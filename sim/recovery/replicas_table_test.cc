@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "control/core/state/server_list.h"
 #include "sim/links/link_fixture.h"
+#include "sim/old_data.h"
 #include "sim/recovery/recovery_fixture.h"
 #include "sim/resizer.h"
 
@@ -20,12 +21,10 @@ constexpr uint64_t kKeys = 40;
 
 class ResizedTest : public RecoveryTest {
  protected:
-  void FormWith(uint32_t replicas, uint32_t servers,
-                VersionRange versions = kReleaseVersions, uint32_t shards = 1) {
+  void FormWith(uint32_t replicas, uint32_t servers, uint32_t shards = 1) {
     ClusterSetup setup = Usual();
     setup.servers = servers;
     setup.replicas = replicas;
-    setup.server_versions = versions;
     setup.shards = shards;
     Start(setup);
     Write(kKeys / 2);
@@ -81,7 +80,7 @@ struct Row {
   Ids outdated;  // dropped or excluded before the last writes, with their logs
   bool has_old_store = false;
   bool keeps_running = false;
-  VersionRange versions = kReleaseVersions;
+  uint32_t old_version = 0;  // of the pools; 0: they are of this release
 };
 
 void PrintTo(const Row& row, std::ostream* out) { *out << row.name; }
@@ -92,7 +91,7 @@ class ReplicasTable : public ResizedTest,
 TEST_P(ReplicasTable, KeepsEachCopyAndWrite) {
   const Row& row = GetParam();
   const uint32_t higher = std::max(row.from, row.to);
-  FormWith(row.from, higher, row.versions);
+  FormWith(row.from, higher);
   ASSERT_NO_FATAL_FAILURE(Resize(row.from, row.to));
   // Dropped servers have heard of the new number, and not yet freed their logs.
   const int64_t end_ns = world_->now_ns() + 30 * kSecond;
@@ -106,6 +105,7 @@ TEST_P(ReplicasTable, KeepsEachCopyAndWrite) {
   }
   Write(kKeys);
   LoseStore(row.flag, !row.keeps_running);
+  if (row.old_version != 0) MakeClusterOld(row.old_version, cluster_.get());
   if (row.has_old_store) PutStoreBack();
   if (!row.outdated.empty()) {
     ASSERT_THAT(RecoverWith(row.outdated).status().ToString(),
@@ -113,7 +113,7 @@ TEST_P(ReplicasTable, KeepsEachCopyAndWrite) {
   }
   const auto reply = RecoverWith(All());
   ASSERT_EQ(reply.status(), absl::OkStatus());
-  EXPECT_EQ(reply->assumptions_size(), row.versions.Has(kVersion16) ? 0 : 1);
+  EXPECT_EQ(reply->assumptions_size(), row.old_version == 0 ? 0 : 1);
   ExpectHealed(row.outdated.empty() ? row.to : higher);
 }
 
@@ -158,12 +158,12 @@ INSTANTIATE_TEST_SUITE_P(
          .from = 5,
          .to = 5,
          .flag = 3,
-         .versions = kUpToVersion15},
+         .old_version = 15},
         {.name = "FiveAtVersion11",
          .from = 5,
          .to = 5,
          .flag = 3,
-         .versions = kOnlyVersion11}}),
+         .old_version = 11}}),
     ::testing::PrintToStringParamName());
 
 TEST_F(ResizedTest, MinReplicasThatWaitsSurvivesTheStore) {
@@ -180,7 +180,7 @@ TEST_F(ResizedTest, MinReplicasThatWaitsSurvivesTheStore) {
 }
 
 TEST_F(ResizedTest, AssumedNumberNeedsNoConsentDuringAMove) {
-  FormWith(3, 4, kUpToVersion15, /*shards=*/2);
+  FormWith(3, 4, /*shards=*/2);
   Write(kKeys, 8 * kKeys);
   Write(kKeys);
   SetCopyRate(control::kMinCopyBytesPerSecond);
@@ -191,18 +191,21 @@ TEST_F(ResizedTest, AssumedNumberNeedsNoConsentDuringAMove) {
   Run(500 * kMillisecond);
   ASSERT_FALSE(Contains(Shard().members(), spare));
   LoseStore(/*flag=*/3, /*kills_all=*/true);
+  MakeClusterOld(kPoolReplicasFrom - 1, cluster_.get());
   ASSERT_EQ(RecoverWith(All()).status(), absl::OkStatus());
   ExpectHealed(4);
 }
 
 TEST_F(ResizedTest, NumberReachesThePoolsWithAnUpgrade) {
-  FormWith(2, 2, kUpToVersion15);
+  FormWith(2, 2);
   Write(kKeys);
-  for (const uint32_t id : All()) ServerOf(id).Install(kReleaseVersions);
-  RestartAll();
-  EXPECT_EQ(ServerOf(1).pool()->replicas(), 0U);
-  ASSERT_EQ(cluster_->coordinator().RaiseVersion(), absl::OkStatus());
+  cluster_->coordinator().Crash();
+  for (const uint32_t id : All()) Kill(id);
   Run(100 * kMillisecond);
+  MakeClusterOld(kPoolReplicasFrom - 1, cluster_.get());
+  Restart(1);
+  EXPECT_EQ(ServerOf(1).pool()->replicas(), 0U);
+  StartAndWait({2});
   LoseStore(/*flag=*/3, /*kills_all=*/true);
   ASSERT_EQ(RecoverWith(All()).status(), absl::OkStatus());
   ExpectHealed(2);
