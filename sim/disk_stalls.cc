@@ -16,7 +16,6 @@ void UseMajoritySyncs(uint64_t seed, ClusterSetup* setup) {
     setup->network.flush_method = fabric::FlushMethod::kNativeFlush;
   }
   setup->syncs_majority = true;
-  setup->server_versions = kReleaseVersions;
   setup->mirrors = std::min(setup->mirrors, 1U);
   setup->disk_write_ns = Pick<int64_t>(random, {100, 1000}) * kMicrosecond;
   setup->disk_interval_ns = 0;

@@ -28,7 +28,7 @@ class PiecePuts {
  private:
   static constexpr uint64_t kMemoryBytes = 1 << 20;
 
-  // Returns false until the client has a map of version 12.
+  // Returns false until the client has a map.
   bool Register();
 
   client::Core* const core_;

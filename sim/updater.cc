@@ -6,7 +6,6 @@
 #include "absl/strings/str_format.h"
 #include "common/integer_text.h"
 #include "common/units.h"
-#include "common/version.h"
 #include "primary/elements/selector.h"
 #include "proto/element_requests.h"
 #include "whale/write_outcome.h"
@@ -74,12 +73,10 @@ void Updater::After(int64_t most_ns, void (Updater::*action)()) {
 void Updater::Start() {
   keys_ = {{.key = "updated-number", .kind = UpdateKind::kIncrement},
            {.key = "updated-text", .kind = UpdateKind::kAppend},
-           {.key = "updated-turn", .kind = UpdateKind::kSwap}};
-  if (cluster_->setup().server_versions.Has(kVersion17)) {
-    keys_.push_back({.key = "updated-hash", .kind = UpdateKind::kEditField});
-    keys_.push_back({.key = "updated-set", .kind = UpdateKind::kToggle});
-    edits_ = 0;
-  }
+           {.key = "updated-turn", .kind = UpdateKind::kSwap},
+           {.key = "updated-hash", .kind = UpdateKind::kEditField},
+           {.key = "updated-set", .kind = UpdateKind::kToggle}};
+  edits_ = 0;
   clients_.resize(kClients);
   const size_t in_flight = long_answers_ ? kInFlightInBursts : kInFlight;
   for (size_t i = 0; i < kClients * in_flight; ++i) {

@@ -1,6 +1,6 @@
 // Clients that update a few keys of their own, and write down the answers: they
 // count, append to texts, and take turns at a key whose old value they get.
-// From cluster version 17 on, they also edit a hash and a set.
+// They also edit a hash and a set.
 //
 // Thread-safety: none. Ownership: what the constructor gets outlives it.
 #ifndef WHALE_SIM_UPDATER_H_
@@ -51,7 +51,7 @@ class Updater {
 
   const std::vector<checkers::UpdatedKey>& keys() const { return keys_; }
   uint64_t answered() const { return answered_; }
-  // Those of them that are edits; nothing: it makes none.
+  // Those of them that are edits; nothing before Start.
   std::optional<uint64_t> edits() const { return edits_; }
 
  private:

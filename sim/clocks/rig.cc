@@ -6,7 +6,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "common/rare_branch.h"
-#include "common/version.h"
 #include "control/core/change/chain_order.h"
 #include "proto/shard_counts.h"
 
@@ -44,7 +43,6 @@ Rig::Rig(uint64_t seed, const ClusterSetup& setup, FILE* trace)
     : world_(seed),
       cluster_(&world_, setup),
       checker_(setup.ClocksSlew() ? kSlewPpm : 0),
-      has_old_version_(setup.server_versions.newest < kVersion17),
       wanted_shards_(setup.shards) {
   world_.set_trace(trace);
   cluster_.coordinator().Start();
@@ -84,10 +82,6 @@ std::string Rig::Finish() {
 
 void Rig::BeginFault(const std::string& what, Shift shift) {
   world_.Trace("fault: " + what);
-  if (has_old_version_) {
-    shift.early_ns += kServersApartNs;
-    shift.late_ns += kServersApartNs;
-  }
   checker_.BeginFault(world_.now_ns(), shift);
 }
 
@@ -197,7 +191,6 @@ void Rig::MakePrimary(size_t server) {
 bool Rig::BeginSplit(uint32_t shards) {
   proto::SplitRequest request;
   request.set_shards(shards);
-  request.set_end_old_clients(true);
   request.set_end_atomicity(true);
   if (!cluster_.coordinator().Split(request).ok()) return false;
   BeginFault("split", kHandOver);
@@ -205,14 +198,6 @@ bool Rig::BeginSplit(uint32_t shards) {
   Await("the store has the split",
         [this] { return cluster_.coordinator().settled(); });
   return true;
-}
-
-void Rig::RaiseVersion() {
-  Await("the version is raised",
-        [this] { return cluster_.coordinator().RaiseVersion().ok(); });
-  Run(kSecond);
-  Restart({Member(0)}, 0);
-  has_old_version_ = false;
 }
 
 }  // namespace whale::sim::clocks

@@ -61,9 +61,6 @@ class Rig {
   void MakePrimary(size_t server);
   // Returns at once; false if the coordinator refuses.
   bool BeginSplit(uint32_t shards);
-  // Also brings the shards' first epochs of that version. REQUIRES: all servers
-  // have this release.
-  void RaiseVersion();
   // Waits until all replicas serve, and ends the faults.
   void Settle();
 
@@ -75,7 +72,6 @@ class Rig {
   Cluster cluster_;
   TtlChecker checker_;
   TtlProbe probe_{&cluster_, &checker_};
-  bool has_old_version_;
   bool is_stalled_ = false;
   uint32_t wanted_shards_;
   int64_t error_ms_ = 0;

@@ -2,7 +2,6 @@
 
 #include <optional>
 
-#include "common/version.h"
 #include "proto/shard_counts.h"
 #include "sim/clocks/counter_probe.h"
 #include "sim/clocks/lock_probe.h"
@@ -22,9 +21,6 @@ ClusterSetup DrawClockSetup(uint64_t seed, bool syncs_majority) {
   if (syncs_majority) UseMajoritySyncs(seed, &setup);
   if (random.Chance(kShippedShare)) return setup;
   if (random.Chance(0.7)) RunOnVms(random.Chance(0.6), &setup);
-  // Below version 17, a failover shifts TTLs by all that clocks have slewed.
-  if (random.Chance(0.4) && !setup.ClocksSlew() && !syncs_majority)
-    setup.server_versions = kUpToVersion16;
   return setup;
 }
 
@@ -49,7 +45,6 @@ class ClockRun {
   }
   void Put();
   void Count();
-  void Upgrade();
   void DisturbClocks();
   void DisturbMembers();
 
@@ -74,24 +69,6 @@ void ClockRun::Count() {
     counter_.Increment();
     rig_.Run(UpTo(gap_ns));
   }
-}
-
-// Without the faults that earlier versions do not survive.
-void ClockRun::Upgrade() {
-  const size_t first = AnyServer();
-  for (size_t i = 0; i < Rig::kServers; ++i) {
-    const size_t server = (first + i) % Rig::kServers;
-    if (random_.Chance(0.3)) rig_.ShiftClock(AnyJumpMs() * 2);
-    Put();
-    rig_.Run(UpTo(2 * kSecond));
-    rig_.cluster().server(server).Install(kReleaseVersions);
-    rig_.RestartGracefully(server);
-    Put();
-    if (random_.Chance(0.5)) rig_.Restart({rig_.Member(0)}, UpTo(kSecond));
-  }
-  Count();
-  rig_.RaiseVersion();
-  Count();
 }
 
 void ClockRun::DisturbClocks() {
@@ -146,7 +123,6 @@ Report ClockRun::Go() {
   Cluster& cluster = rig_.cluster();
   // Without the lock, a shard is idle between two puts.
   if (random_.Chance(0.5)) lock_.emplace(&cluster, &rig_.checker());
-  if (cluster.setup().server_versions.newest < kVersion17) Upgrade();
   for (int i = 0; i < kClockRounds && rig_.checker().problem().empty(); ++i) {
     DisturbClocks();
     if (i == 0 || random_.Chance(0.7)) Put();

@@ -1,6 +1,6 @@
 // Runs the clock scenario of a seed: clocks jump and stop while servers restart
 // in any order and shards split. Keys must keep their TTLs, and a lock must
-// have one holder. Some seeds begin with an upgrade from cluster version 16.
+// have one holder.
 //
 // Thread-safety: none. Runs are independent of each other.
 #ifndef WHALE_SIM_CLOCKS_RUN_H_
