@@ -55,6 +55,9 @@ std::string ReasonNotToRead(const std::string& path) {
 TEST_F(FilesTest, TextIsReadWithoutItsByteOrderMark) {
   EXPECT_EQ(*ReadText(Make("plain", "a\r\nb")), "a\r\nb");
   EXPECT_EQ(*ReadText(Make("marked", "\xEF\xBB\xBFname")), "name");
+  const std::string utf16("\xFF\xFEn\0\xF6\0", 6);
+  EXPECT_EQ(*ReadText(Make("utf16", utf16)), "n\xC3\xB6");
+  EXPECT_EQ(*ReadBinary(Path("utf16")), utf16);
   EXPECT_EQ(*ReadText(Make("empty", "")), "");
   const std::string large(300'000, 'x');
   EXPECT_EQ(*ReadText(Make("large", large)), large);
@@ -67,7 +70,7 @@ TEST_F(FilesTest, TextThatCannotBeReadIsRefusedWithTheReason) {
   EXPECT_THAT(ReasonNotToRead(Make("utf16",
                                    "\xFF\xFE"
                                    "a")),
-              HasSubstr("save it as UTF-8"));
+              HasSubstr("utf16: line 1 is not valid UTF-16"));
   EXPECT_THAT(ReasonNotToRead("/dev/zero"), HasSubstr("larger than 16 MiB"));
 }
 

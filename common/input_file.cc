@@ -2,10 +2,15 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <utf8.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <cstdint>
 #include <cstring>
 #include <filesystem>
+#include <iterator>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "common/address.h"
@@ -26,6 +31,112 @@ absl::Status CannotRead(const std::string& name, std::string_view reason) {
 std::string_view ReasonOf(int error) {
   return error == EISDIR ? "is a directory" : std::strerror(error);
 }
+
+enum class TextEncoding : uint8_t { kUtf8, kUtf16Le, kUtf16Be, kUtf32 };
+
+struct ByteOrderMark {
+  std::string_view bytes;
+  TextEncoding encoding;
+};
+// The first match counts, since the mark of UTF-32 begins with that of UTF-16.
+constexpr ByteOrderMark kByteOrderMarks[] = {
+    {{"\xFF\xFE\0\0", 4}, TextEncoding::kUtf32},
+    {"\xFF\xFE", TextEncoding::kUtf16Le},
+    {"\xFE\xFF", TextEncoding::kUtf16Be},
+    {"\xEF\xBB\xBF", TextEncoding::kUtf8}};
+
+ByteOrderMark MarkOfText(std::string_view bytes) {
+  for (const ByteOrderMark& mark : kByteOrderMarks) {
+    if (bytes.starts_with(mark.bytes)) return mark;
+  }
+  return {"", TextEncoding::kUtf8};
+}
+
+bool MayGrowIntoMark(std::string_view bytes) {
+  return std::ranges::any_of(kByteOrderMarks, [&](const ByteOrderMark& mark) {
+    return mark.bytes.size() > bytes.size() && mark.bytes.starts_with(bytes);
+  });
+}
+
+// The source that DecodeText returns.
+class TextDecoder {
+ public:
+  explicit TextDecoder(ByteSource source) : source_(std::move(source)) {}
+
+  absl::StatusOr<size_t> operator()(char* to, size_t most_bytes) {
+    if (!has_begun_) WHALE_RETURN_IF_ERROR(Begin());
+    while (position_ == text_.size() && !is_at_end_) {
+      if (encoding_ == TextEncoding::kUtf8) return source_(to, most_bytes);
+      WHALE_RETURN_IF_ERROR(ReadPiece());
+      WHALE_RETURN_IF_ERROR(ConvertPiece());
+    }
+    const size_t count = text_.copy(to, most_bytes, position_);
+    position_ += count;
+    return count;
+  }
+
+ private:
+  static constexpr size_t kPieceBytes = 64 * kKiB;
+
+  absl::Status Begin() {
+    // A pipe may give the mark byte by byte.
+    while (!is_at_end_ && MayGrowIntoMark(bytes_)) {
+      WHALE_RETURN_IF_ERROR(ReadPiece());
+    }
+    const ByteOrderMark mark = MarkOfText(bytes_);
+    if (mark.encoding == TextEncoding::kUtf32) {
+      return absl::InvalidArgumentError("the text is UTF-32; save it as UTF-8");
+    }
+    has_begun_ = true;
+    encoding_ = mark.encoding;
+    bytes_.erase(0, mark.bytes.size());
+    if (encoding_ != TextEncoding::kUtf8) return ConvertPiece();
+    text_.swap(bytes_);
+    return absl::OkStatus();
+  }
+
+  absl::Status ReadPiece() {
+    const size_t had = bytes_.size();
+    bytes_.resize(had + kPieceBytes);
+    const auto got = source_(bytes_.data() + had, kPieceBytes);
+    bytes_.resize(had + got.value_or(0));
+    is_at_end_ = got.ok() && *got == 0;
+    return got.status();
+  }
+
+  absl::Status ConvertPiece() {
+    const size_t high = encoding_ == TextEncoding::kUtf16Le ? 1 : 0;
+    std::u16string units(bytes_.size() / 2, 0);
+    for (size_t i = 0; i < units.size(); ++i) {
+      units[i] = static_cast<char16_t>(
+          static_cast<uint8_t>(bytes_[2 * i + high]) * 256 +
+          static_cast<uint8_t>(bytes_[2 * i + 1 - high]));
+    }
+    // The piece may end between the two surrogates of a pair.
+    if (!units.empty() && units.back() >= 0xD800 && units.back() < 0xDC00) {
+      units.pop_back();
+    }
+    bytes_.erase(0, 2 * units.size());
+    text_.clear();
+    position_ = 0;
+    const bool is_valid = AppendUtf16(units, &text_);
+    line_ += static_cast<uint64_t>(std::ranges::count(text_, '\n'));
+    if (is_valid && (bytes_.empty() || !is_at_end_)) return absl::OkStatus();
+    return absl::InvalidArgumentError(
+        absl::StrCat("line ", line_,
+                     " is not valid UTF-16; the file may be cut off, or mix "
+                     "encodings; save it as UTF-8"));
+  }
+
+  ByteSource source_;
+  TextEncoding encoding_ = TextEncoding::kUtf8;
+  bool has_begun_ = false;
+  bool is_at_end_ = false;
+  std::string bytes_;    // read, and not yet converted
+  std::string text_;     // converted
+  size_t position_ = 0;  // in text_, of the first byte not yet returned
+  uint64_t line_ = 1;    // at the end of text_
+};
 
 }  // namespace
 
@@ -62,34 +173,60 @@ absl::StatusOr<size_t> InputFile::Read(char* to, size_t most_bytes) {
   }
 }
 
-absl::StatusOr<size_t> ByteOrderMarkBytes(std::string_view text) {
-  if (text.starts_with("\xEF\xBB\xBF")) return 3;
-  if (text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF")) {
-    return absl::InvalidArgumentError(
-        "the text is UTF-16, not UTF-8; save it as UTF-8");
+ByteSource DecodeText(ByteSource source) {
+  return TextDecoder(std::move(source));
+}
+
+absl::StatusOr<std::string> DecodeWholeText(std::string_view bytes) {
+  TextDecoder decoder([&bytes](char* to, size_t most_bytes) {
+    const size_t count = bytes.copy(to, most_bytes);
+    bytes.remove_prefix(count);
+    return absl::StatusOr<size_t>(count);
+  });
+  std::string text;
+  char piece[4 * kKiB];
+  while (true) {
+    WHALE_ASSIGN_OR_RETURN(const size_t got, decoder(piece, sizeof(piece)));
+    if (got == 0) return text;
+    text.append(piece, got);
   }
-  return 0;
+}
+
+bool BeginsWithByteOrderMark(std::string_view bytes) {
+  return !MarkOfText(bytes).bytes.empty();
+}
+
+bool AppendUtf16(std::u16string_view units, std::string* text) {
+  try {
+    utf8::utf16to8(units.begin(), units.end(), std::back_inserter(*text));
+    return true;
+  } catch (const utf8::exception&) {
+    return false;
+  }
 }
 
 absl::StatusOr<std::string> ReadText(const std::string& path) {
+  WHALE_ASSIGN_OR_RETURN(const std::string bytes, ReadBinary(path));
+  absl::StatusOr<std::string> text = DecodeWholeText(bytes);
+  if (text.ok()) return text;
+  return CannotRead(path, std::string(text.status().message()));
+}
+
+absl::StatusOr<std::string> ReadBinary(const std::string& path) {
   WHALE_ASSIGN_OR_RETURN(InputFile file, InputFile::Open(path));
-  std::string text;
+  std::string bytes;
   size_t got = 0;
   do {
-    const size_t had = text.size();
+    const size_t had = bytes.size();
     if (had > kMostTextBytes) {
       return CannotRead(path,
                         "it is larger than 16 MiB; is it the right file?");
     }
-    text.resize(had + 64 * kKiB);
-    WHALE_ASSIGN_OR_RETURN(got, file.Read(text.data() + had, 64 * kKiB));
-    text.resize(had + got);
+    bytes.resize(had + 64 * kKiB);
+    WHALE_ASSIGN_OR_RETURN(got, file.Read(bytes.data() + had, 64 * kKiB));
+    bytes.resize(had + got);
   } while (got > 0);
-  const auto mark = ByteOrderMarkBytes(text);
-  if (!mark.ok()) {
-    return CannotRead(path, std::string(mark.status().message()));
-  }
-  return text.substr(*mark);
+  return bytes;
 }
 
 absl::Status CheckSecretPath(std::string_view option, const std::string& path) {

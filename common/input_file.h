@@ -1,5 +1,5 @@
 // The one way to read files that people name: keys and values, configuration,
-// certificates, tokens.
+// certificates, tokens. It is also the one place that decodes text.
 //
 // Thread-safety: none. Errors: kInvalidArgument, "cannot read NAME: REASON",
 // also for directories and for errors in the middle of a file.
@@ -7,6 +7,7 @@
 #define WHALE_COMMON_INPUT_FILE_H_
 
 #include <cstddef>
+#include <functional>
 #include <string>
 #include <string_view>
 
@@ -36,13 +37,27 @@ class InputFile {
   std::string name_;
 };
 
-// Returns how many bytes at the beginning of a text are its UTF-8 byte order
-// mark: 3 or 0. kInvalidArgument: the mark of UTF-16 or UTF-32, which nothing
-// here reads.
-absl::StatusOr<size_t> ByteOrderMarkBytes(std::string_view text);
+// Reads at most `most_bytes` to `to` and returns how many; 0 at the end.
+using ByteSource =
+    std::function<absl::StatusOr<size_t>(char* to, size_t most_bytes)>;
 
-// The text of a small file (at most 16 MiB), without its byte order mark.
+// Returns the text of `source` without its byte order mark. If the mark is that
+// of UTF-16, the text is converted to UTF-8, a piece at a time. All other bytes
+// pass unchanged. Errors: those of the source; kInvalidArgument (UTF-32, or
+// malformed UTF-16), which does not name the file.
+ByteSource DecodeText(ByteSource source);
+// The same for a text that is already in memory.
+absl::StatusOr<std::string> DecodeWholeText(std::string_view bytes);
+// Returns true if DecodeText would take the first of `bytes` for a mark.
+bool BeginsWithByteOrderMark(std::string_view bytes);
+// Appends `units` to `text` as UTF-8. Returns false at a surrogate that is not
+// part of a pair.
+bool AppendUtf16(std::u16string_view units, std::string* text);
+
+// The text of a small file (at most 16 MiB), as DecodeText returns it.
 absl::StatusOr<std::string> ReadText(const std::string& path);
+// The bytes of a small file (at most 16 MiB) that is not text.
+absl::StatusOr<std::string> ReadBinary(const std::string& path);
 
 // Fails if `path`, the value of an option for a file with a key, token or
 // password, does not exist. The value may then be the secret itself, so the

@@ -1,6 +1,8 @@
 #include "common/printable.h"
 
-#include <bit>
+#include <utf8.h>
+
+#include <algorithm>
 #include <cstdint>
 
 #include "absl/strings/str_cat.h"
@@ -18,21 +20,12 @@ struct CodePoint {
 
 // REQUIRES: `text` is not empty.
 CodePoint FirstCodePoint(std::string_view text) {
-  const auto first = static_cast<uint8_t>(text[0]);
-  if (first < 0x80) return {first, 1};
-  const auto bytes = static_cast<size_t>(std::countl_one(first));
-  if (bytes < 2 || bytes > 4 || bytes > text.size()) return {};
-  uint32_t value = first & (0x7fU >> bytes);
-  for (size_t i = 1; i < bytes; ++i) {
-    const auto next = static_cast<uint8_t>(text[i]);
-    if ((next & 0xc0) != 0x80) return {};
-    value = value << 6 | (next & 0x3fU);
-  }
-  constexpr uint32_t kMinOfLength[] = {0, 0, 0x80, 0x800, 0x10000};
-  const bool is_surrogate = value >= 0xd800 && value <= 0xdfff;
-  if (value < kMinOfLength[bytes] || value > 0x10ffff || is_surrogate)
-    return {};
-  return {value, bytes};
+  const char* const begin = text.data();
+  const char* const end = begin + std::min<size_t>(text.size(), 4);
+  if (utf8::find_invalid(begin, end) == begin) return {};
+  const char* next = begin;
+  const uint32_t value = utf8::unchecked::next(next);
+  return {value, static_cast<size_t>(next - begin)};
 }
 
 // DEL, the C1 controls, line separators, and bidirectional overrides. JSON may
@@ -67,12 +60,7 @@ std::string EscapeControls(std::string_view text, bool keeps_layout) {
 }  // namespace
 
 bool IsUtf8(std::string_view bytes) {
-  while (!bytes.empty()) {
-    const size_t length = FirstCodePoint(bytes).bytes;
-    if (length == 0) return false;
-    bytes.remove_prefix(length);
-  }
-  return true;
+  return utf8::is_valid(bytes.begin(), bytes.end());
 }
 
 std::string Printable(std::string_view bytes) {

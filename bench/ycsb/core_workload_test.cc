@@ -73,6 +73,10 @@ TEST(PropertiesTest, AllWaysToSaveAFileGiveTheSame) {
 TEST(PropertiesTest, EscapesAndSeparatorsAreJavas) {
   EXPECT_EQ(Parsed("a\\ b\\==c:\\\\\nd==#e\\tf\\u00e9\ng"),
             (Texts{{"a b=", "c:\\"}, {"d", "=#e\tf\xC3\xA9"}, {"g", ""}}));
+  EXPECT_EQ(Parsed(R"(a=\ud83d\udc0b\\u)"),
+            (Texts{{"a", "\xF0\x9F\x90\x8B\\u"}}));
+  EXPECT_THAT(Read(R"(a=\ud83d)").status().ToString(),
+              testing::HasSubstr("surrogate pair"));
 }
 
 TEST(CoreWorkloadTest, WrongValueNamesItsLine) {

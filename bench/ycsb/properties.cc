@@ -28,36 +28,6 @@ std::string WithoutBlanks(std::string_view text) {
   return std::string(text.substr(0, text.find_last_not_of(kBlanks) + 1));
 }
 
-// No property that counts has a character beyond 16 bits, so surrogates stay.
-void AppendUtf8(uint32_t unit, std::string* text) {
-  const auto append = [text](uint32_t byte) {
-    text->push_back(static_cast<char>(byte));
-  };
-  if (unit < 0x80) return append(unit);
-  if (unit < 0x800) {
-    append(0xC0U | unit >> 6U);
-  } else {
-    append(0xE0U | unit >> 12U);
-    append(0x80U | (unit >> 6U & 0x3FU));
-  }
-  append(0x80U | (unit & 0x3FU));
-}
-
-std::string DecodedText(std::string_view bytes) {
-  const bool is_little_endian = bytes.starts_with("\xFF\xFE");
-  if (!is_little_endian && !bytes.starts_with("\xFE\xFF")) {
-    return std::string(bytes);
-  }
-  std::string text;
-  for (size_t i = 0; i + 1 < bytes.size(); i += 2) {
-    const uint32_t first = static_cast<uint8_t>(bytes[i]);
-    const uint32_t second = static_cast<uint8_t>(bytes[i + 1]);
-    AppendUtf8(is_little_endian ? second << 8U | first : first << 8U | second,
-               &text);
-  }
-  return text;
-}
-
 // Takes a line and its end, and returns it without leading blanks.
 std::string_view TakeLine(std::string_view* text) {
   const size_t end = std::min(text->find_first_of("\r\n"), text->size());
@@ -74,6 +44,26 @@ bool Continues(std::string_view line) {
   return (line.size() - (line.find_last_not_of('\\') + 1)) % 2 == 1;
 }
 
+// Takes adjacent escapes together, because two may form one character.
+absl::Status TakeUtf16Escapes(std::string_view* text, std::string* taken) {
+  std::u16string units;
+  for (; text->starts_with("\\u"); text->remove_prefix(6)) {
+    const std::string_view digits = text->substr(2, 4);
+    uint16_t unit = 0;
+    const char* const end =
+        std::from_chars(digits.data(), digits.data() + digits.size(), unit, 16)
+            .ptr;
+    if (end - digits.data() != 4) {
+      return absl::InvalidArgumentError(
+          R"(\u needs four hexadecimal digits; write \\ for a backslash)");
+    }
+    units += static_cast<char16_t>(unit);
+  }
+  if (AppendUtf16(units, taken)) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      R"(\u gives only half of a surrogate pair; add the other half)");
+}
+
 // Takes text up to the first of `stops` that is not escaped.
 absl::StatusOr<std::string> TakeUnescaped(std::string_view* text,
                                           std::string_view stops) {
@@ -82,26 +72,15 @@ absl::StatusOr<std::string> TakeUnescaped(std::string_view* text,
   std::string taken;
   while (!text->empty() &&
          stops.find(text->front()) == std::string_view::npos) {
+    if (text->starts_with("\\u")) {
+      WHALE_RETURN_IF_ERROR(TakeUtf16Escapes(text, &taken));
+      continue;
+    }
     const bool is_escaped = text->front() == '\\' && text->size() > 1;
     const char next = (*text)[is_escaped ? 1 : 0];
     text->remove_prefix(is_escaped ? 2 : 1);
-    if (!is_escaped || next != 'u') {
-      const size_t letter = kLetters.find(next);
-      taken +=
-          is_escaped && letter < kLetters.size() ? kControls[letter] : next;
-      continue;
-    }
-    const std::string_view digits = text->substr(0, 4);
-    uint32_t unit = 0;
-    const char* const end =
-        std::from_chars(digits.data(), digits.data() + digits.size(), unit, 16)
-            .ptr;
-    if (end - digits.data() != 4) {
-      return absl::InvalidArgumentError(
-          R"(\u needs four hexadecimal digits; write \\ for a backslash)");
-    }
-    AppendUtf8(unit, &taken);
-    text->remove_prefix(4);
+    const size_t letter = kLetters.find(next);
+    taken += is_escaped && letter < kLetters.size() ? kControls[letter] : next;
   }
   return taken;
 }
@@ -125,8 +104,12 @@ absl::Status AddProperty(std::string_view line, const std::string& where,
 
 absl::Status ParseProperties(std::string_view bytes, const std::string& name,
                              Properties* properties) {
-  const std::string decoded = DecodedText(bytes);
-  std::string_view text = decoded;
+  const absl::StatusOr<std::string> decoded = DecodeWholeText(bytes);
+  if (!decoded.ok()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat(name, ": ", decoded.status().message()));
+  }
+  std::string_view text = *decoded;
   for (size_t number = 1; !text.empty(); ++number) {
     std::string_view part = TakeLine(&text);
     if (part.empty() || part.front() == '#' || part.front() == '!') continue;

@@ -144,8 +144,11 @@ expect_sh "a value from nowhere" 2 \
 printf '\xEF\xBB\xBFreplcas = 3\r\n' >"$work/windows.toml"
 expect "configuration from Windows" 2 'windows.toml:1: unknown key "replcas"' \
   "$whale" dev --config "$work/windows.toml"
-printf '\xFF\xFEr\0=\0' >"$work/utf16.toml"
-expect "configuration in UTF-16" 2 'save it as UTF-8' \
+printf '\xEF\xBB\xBFreplcas = 3\r\n' | iconv -f UTF-8 -t UTF-16LE >"$work/utf16.toml"
+expect "configuration in UTF-16" 2 'utf16.toml:1: unknown key "replcas"' \
+  "$whale" dev --config "$work/utf16.toml"
+printf '\n' >>"$work/utf16.toml"
+expect "half a character of UTF-16" 2 'utf16.toml: line 2 is not valid UTF-16' \
   "$whale" dev --config "$work/utf16.toml"
 printf 'read-only 0123456789abcdef\n' >"$work/tokens"
 expect "all tokens instead of one" 2 'must hold one token' \

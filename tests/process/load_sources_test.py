@@ -160,6 +160,46 @@ class SourcesTest(TestCase):
         self.assertIn(b"can only be loaded",
                       self.cluster.tool("dump", "-", "--format", "consul", code=2).stderr)
 
+    def test_text_in_utf16(self):
+        expected = {"Köln".encode(): "🐋".encode() * 40_000, b"b": b"2"}
+        value = expected["Köln".encode()].decode()
+        texts = {"csv": f"key;value\r\nKöln;{value}\r\nb;2\r\n", "tsv": f"Köln\t{value}\nb\t2\n",
+                 "json": f'[{{"key": "Köln", "value": "{value}"}}, {{"key": "b", "value": "2"}}]'}
+        for (suffix, text), encoding in itertools.product(texts.items(), ("utf-16le", "utf-16be")):
+            file = Path(self.directory, f"keys.{suffix}")
+            file.write_bytes(f"\ufeff{text}".encode(encoding))
+            self.cluster.tool("load", file)
+            self.assertEqual(self.take_keys(), expected)
+        self.cluster.tool("load", "-", stdin=texts["tsv"].encode("utf-16"))
+        dump = self.cluster.tool("dump", "--keys", "-", "-", stdin="Köln\r\n".encode("utf-16"))
+        self.assertEqual(dump.stdout.decode(), f"Köln\t{value}\n")
+        self.assertEqual(self.take_keys(), expected)
+
+    def test_values_that_look_like_utf16_stay_as_they_are(self):
+        value = "text".encode("utf-16")
+        self.cluster.tool("put", "k", "-", stdin=value)
+        self.connect(GATEWAY).set(value, ALL_BYTES)
+        files = [Path(self.directory, f"dump.{suffix}") for suffix in ("tsv", "csv", "json")]
+        for file in files:
+            self.cluster.tool("dump", file)
+        self.assertTrue(files[1].read_bytes().startswith(b"key,value,ttl_ms\n"))
+        self.assertEqual(self.take_keys(), {b"k": value, value: ALL_BYTES})
+        for file in files:
+            self.cluster.tool("load", file)
+            self.assertEqual(self.take_keys(), {b"k": value, value: ALL_BYTES})
+
+    def test_ambiguous_csv_loads_nothing_until_a_flag_decides(self):
+        file = Path(self.directory, "users.csv")
+        file.write_text("name,city\nAnn,Bonn\n")
+        self.assertIn("--header yes", self.refusal(file))
+        self.cluster.tool("load", file, "--header", "yes")
+        self.assertEqual(self.take_keys(), {b"Ann": b"Bonn"})
+        file.write_text("key,value,ttl_seconds\na,1,3600\n")
+        self.assertIn("--ttl-unit s", self.refusal(file, "--ttl-column", "ttl_seconds"))
+        self.cluster.tool("load", file, "--ttl-column", "ttl_seconds", "--ttl-unit", "s")
+        self.assertGreater(self.connect(GATEWAY).pttl("a"), 3600)
+        self.assertEqual(self.take_keys(), {b"a": b"1"})
+
     def test_a_partial_load_says_what_a_repeat_does(self):
         said = self.cluster.tool("load", "-", stdin=b"a\t1\nno tab\n", code=2).stderr
         self.assertIn(b"undoes later writes", said)

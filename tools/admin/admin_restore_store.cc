@@ -35,7 +35,7 @@ using MaybeState = std::optional<proto::StoredState>;
 
 absl::StatusOr<MaybeState> ReadCopy(const std::string& path) {
   if (path.empty()) return MaybeState();
-  WHALE_ASSIGN_OR_RETURN(const std::string bytes, ReadText(path));
+  WHALE_ASSIGN_OR_RETURN(const std::string bytes, ReadBinary(path));
   const auto state = control::DecodeStateFile(bytes);
   const absl::Status status =
       state.ok() ? control::CheckStoredState(*state) : state.status();

@@ -32,7 +32,7 @@ absl::StatusOr<proto::StoredState> StateToSave(const SaveStoreFlags& flags) {
   // A running coordinator locks a file store, but replaces its file atomically.
   if (absl::string_view dir = flags.store; absl::ConsumePrefix(&dir, "file:")) {
     WHALE_ASSIGN_OR_RETURN(const std::string bytes,
-                           ReadText(absl::StrCat(dir, "/state")));
+                           ReadBinary(absl::StrCat(dir, "/state")));
     return control::DecodeStateFile(bytes);
   }
   BootClock clock;

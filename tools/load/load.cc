@@ -171,7 +171,8 @@ void AddCsvFlags(Options* options, CsvOptions* csv) {
   options->AddString("ttl-column", &csv->ttl_column,
                      "CSV: name or number of a column with TTLs");
   options->Add("ttl-unit", "UNIT", "ms",
-               "CSV: unit of the TTLs: ms, s, m, h or d",
+               "CSV: unit of the TTLs: ms, s, m, h or d; required if the "
+               "column's name has a unit other than ms",
                [csv](std::string_view text) -> absl::Status {
                  WHALE_ASSIGN_OR_RETURN(csv->ttl_unit, ParseTtlUnit(text));
                  return absl::OkStatus();
@@ -182,7 +183,8 @@ void AddCsvFlags(Options* options, CsvOptions* csv) {
       [csv](std::string_view text) { return SetDelimiter(text, csv); });
   options->Add("header", "WHEN", "auto",
                "CSV: yes if the first row names the columns, else no; auto "
-               "looks for the columns' names",
+               "looks for the columns' names, and refuses a file named .csv "
+               "that does not have them",
                [csv](std::string_view text) -> absl::Status {
                  if (text == "auto") return absl::OkStatus();
                  WHALE_ASSIGN_OR_RETURN(csv->has_header, ParseBool(text));

@@ -7,6 +7,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "common/input_file.h"
 #include "common/printable.h"
 #include "common/status_macros.h"
 
@@ -15,6 +16,8 @@ namespace {
 
 // A header after so many rows is not found; --skip-rows reaches it.
 constexpr size_t kSampleRows = 30;
+// A longer field is a value, and is not compared with a column's name.
+constexpr size_t kMaxNameBytes = 256;
 
 // The first rows of the file, split at one delimiter.
 struct CsvSample {
@@ -166,7 +169,7 @@ absl::Status ChooseColumns(const CsvRow& first, const CsvOptions& options,
   return absl::OkStatus();
 }
 
-// The name does not choose the unit, because earlier releases ignored it.
+// A column may be misnamed, so its name alone does not choose the unit.
 absl::Status ChooseTtlUnit(const CsvRow& first, const CsvOptions& options,
                            CsvLayout* layout) {
   const std::optional<size_t> column = layout->columns.ttl;
@@ -180,11 +183,17 @@ absl::Status ChooseTtlUnit(const CsvRow& first, const CsvOptions& options,
     return absl::OkStatus();
   const std::string& name = first.fields[*column];
   const TtlUnit named = UnitInName(name).value_or(layout->ttl_unit);
-  if (named != layout->ttl_unit) {
-    layout->warnings.push_back(absl::StrCat(
-        "column ", QuotedInput(name), " is read as ", layout->ttl_unit.name,
-        "; if it has ", named.name, ", give --ttl-unit ", named.symbol));
+  if (named == layout->ttl_unit) return absl::OkStatus();
+  if (!options.ttl_unit.is_given) {
+    return AtLine(
+        first.line,
+        absl::StrCat("the name of column ", QuotedInput(name), " says ",
+                     named.name, ", but TTLs are in milliseconds by default; ",
+                     "give --ttl-unit ", named.symbol, ", or --ttl-unit ms"));
   }
+  layout->warnings.push_back(absl::StrCat(
+      "column ", QuotedInput(name), " is read as ", layout->ttl_unit.name,
+      "; if it has ", named.name, ", give --ttl-unit ", named.symbol));
   return absl::OkStatus();
 }
 
@@ -237,7 +246,16 @@ absl::StatusOr<CsvLayout> FindCsvLayout(std::string_view text,
   }
   const CsvRow& first = rows[top];
   layout.rows_before_data += top + (layout.has_header ? 1 : 0);
+  if (layout.has_header && !header && first.Width() < 2) {
+    // A spreadsheet pads a title with delimiters, and the header follows it.
+    return AtLine(first.line,
+                  "the header names only one column; if this row is a title, "
+                  "skip it with --skip-rows");
+  }
   if (layout.has_header) {
+    for (size_t i = 0; i < first.Width(); ++i) {
+      layout.names.push_back(ColumnName(first.fields[i]));
+    }
     layout.width = std::max(layout.width, first.Width());
     layout.dialect.trims |=
         std::any_of(first.fields.begin(), first.fields.end(), IsPadded);
@@ -255,12 +273,22 @@ absl::StatusOr<CsvLayout> FindCsvLayout(std::string_view text,
                                            " is skipped as a title"));
   }
   if (!layout.has_header && !options.has_header && first.fields.size() > 1) {
-    layout.warnings.push_back(absl::StrCat(
-        "line ", first.line, " is loaded as the record ",
-        QuotedInput(first.fields[0]),
-        "; give --header yes if it names the columns, or --header no"));
+    layout.possible_header = first;
   }
   return layout;
+}
+
+bool RepeatsHeader(const CsvRow& row, const CsvLayout& layout) {
+  if (layout.names.empty() || row.Width() != layout.names.size()) return false;
+  for (size_t i = row.Width() - 1; i > 0; --i) {
+    const std::string& field = row.fields[i];
+    if (field.size() > kMaxNameBytes || ColumnName(field) != layout.names[i]) {
+      return false;
+    }
+  }
+  // Each of the files that were joined may have a byte order mark.
+  return ColumnName(DecodeWholeText(row.fields[0]).value_or("")) ==
+         layout.names[0];
 }
 
 }  // namespace whale::tools

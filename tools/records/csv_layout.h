@@ -5,7 +5,7 @@
 // title. Without a header, a file of two columns has keys and values. Whatever
 // else is unclear is an error that names the flag to give.
 //
-// Thread-safety: a pure function.
+// Thread-safety: pure functions.
 #ifndef WHALE_TOOLS_RECORDS_CSV_LAYOUT_H_
 #define WHALE_TOOLS_RECORDS_CSV_LAYOUT_H_
 
@@ -37,6 +37,9 @@ struct CsvLayout {
   size_t rows_before_data = 0;  // title and header; blank rows do not count
   size_t width = 0;             // a row with more fields is an error
   bool has_header = false;
+  std::vector<std::string> names;  // of the header's columns
+  // The first row, if neither its names nor the options say whether it is one.
+  std::optional<CsvRow> possible_header;
   // No header names the columns, and the rows differ in their number.
   bool is_doubtful = false;
   std::vector<std::string> warnings;
@@ -45,6 +48,9 @@ struct CsvLayout {
 // `text`: the beginning of the file. Errors: kInvalidArgument.
 absl::StatusOr<CsvLayout> FindCsvLayout(std::string_view text,
                                         const CsvOptions& options);
+
+// Returns true if `row` has the names of the layout's header.
+bool RepeatsHeader(const CsvRow& row, const CsvLayout& layout);
 
 }  // namespace whale::tools
 

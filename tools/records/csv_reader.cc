@@ -31,6 +31,11 @@ absl::StatusOr<std::optional<KeyValue>> CsvReader::Next() {
     WHALE_ASSIGN_OR_RETURN(const std::optional<CsvRow> row, rows_.Next());
     if (!row) return std::nullopt;
     if (rows_read_++ < layout_.rows_before_data) continue;
+    if (RepeatsHeader(*row, layout_)) {
+      return AtLine(row->line,
+                    "the row repeats the header; remove it if files were "
+                    "joined, or rename a column if it is a record");
+    }
     WHALE_ASSIGN_OR_RETURN(KeyValue record, RecordOf(*row));
     return Checked(std::move(record), row->line);
   }

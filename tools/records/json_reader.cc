@@ -77,7 +77,6 @@ absl::StatusOr<std::optional<KeyValue>> JsonReader::Read(JsonObject* object) {
   WarnOfBase64(members);
   KeyValue record;
   WHALE_ASSIGN_OR_RETURN(record.key, BytesOfMember(members, "key", line));
-  // It has no "value", so that older releases do not load it as a string.
   record.typed = members.Find("typed_value_base64") != nullptr &&
                  members.Find("value") == nullptr &&
                  members.Find("value_base64") == nullptr;
@@ -96,8 +95,7 @@ absl::StatusOr<std::optional<KeyValue>> JsonReader::Read(JsonObject* object) {
   return Checked(std::move(record), line);
 }
 
-// Earlier releases stored such records as they are, and programs may decode
-// them.
+// Such records are stored as they are, since programs may decode them.
 void JsonReader::WarnOfBase64(const JsonMembers& members) {
   if (has_warned_of_base64_) return;
   const bool is_etcd = parser_.HasIgnored("mod_revision");

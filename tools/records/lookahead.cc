@@ -1,6 +1,5 @@
 #include "tools/records/lookahead.h"
 
-#include "common/input_file.h"
 #include "common/status_macros.h"
 
 namespace whale::tools {
@@ -12,7 +11,6 @@ absl::Status Lookahead::ReadMore() {
   bytes_.resize(had + got.value_or(0));
   if (!got.ok()) return got.status();
   is_complete_ = *got == 0;
-  WHALE_ASSIGN_OR_RETURN(mark_bytes_, ByteOrderMarkBytes(bytes_));
   return absl::OkStatus();
 }
 
@@ -39,8 +37,8 @@ std::string_view Lookahead::FirstLine() const {
   return rest.substr(0, rest.find_first_of("\r\n"));
 }
 
-ByteSource Lookahead::From(size_t position) {
-  return [first = BytesOf(bytes_.substr(position)), rest = std::move(source_),
+ByteSource Lookahead::Rewind() {
+  return [first = BytesOf(bytes_), rest = std::move(source_),
           is_complete = is_complete_](char* to, size_t max_bytes) {
     const absl::StatusOr<size_t> got = first(to, max_bytes);
     return got.value_or(0) > 0 || is_complete ? got : rest(to, max_bytes);

@@ -3,7 +3,7 @@
 // \t \n \r \\ stand for tab, newline, carriage return and backslash; all other
 // bytes for themselves, also quotes and further tabs. A key with a TTL has a
 // third field: \@ and the milliseconds that are left. Blank lines are skipped.
-// A typed value begins with \!, which older releases refuse to load.
+// A typed value begins with \!.
 //
 // Thread-safety: none.
 #ifndef WHALE_TOOLS_RECORDS_TSV_H_

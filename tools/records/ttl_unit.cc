@@ -17,7 +17,7 @@ struct UnitSpelling {
 constexpr UnitSpelling kUnitSpellings[] = {
     {{}, " ms msec msecs milli millis millisecond milliseconds "},
     {{"s", "seconds", 1000}, " s sec secs second seconds "},
-    {{"h", "hours", 3'600'000}, " h hour hours "},
+    {{"h", "hours", 3'600'000}, " h hr hrs hour hours "},
     {{"d", "days", 86'400'000}, " d day days "},
     {{"m", "minutes", 60'000}, " m mins minute minutes "},
 };
@@ -49,14 +49,19 @@ bool Spells(const UnitSpelling& spelling, const std::string& word) {
 absl::StatusOr<TtlUnit> ParseTtlUnit(std::string_view text) {
   const std::string word = absl::AsciiStrToLower(std::string(text));
   for (const UnitSpelling& spelling : kUnitSpellings) {
-    if (Spells(spelling, word)) return spelling.unit;
+    if (!Spells(spelling, word)) continue;
+    TtlUnit unit = spelling.unit;
+    unit.is_given = true;
+    return unit;
   }
   return absl::InvalidArgumentError(QuotedInput(text) +
                                     " is no unit; give ms, s, m, h or d");
 }
 
 std::optional<TtlUnit> UnitInName(const std::string& column) {
-  const std::vector<std::string> words = WordsOfName(column);
+  std::vector<std::string> words = WordsOfName(column);
+  // In "min_ttl", the word is no unit.
+  if (!words.empty() && words.back() == "min") words.back() = "minutes";
   for (const UnitSpelling& spelling : kUnitSpellings) {
     for (const std::string& word : words) {
       if (Spells(spelling, word)) return spelling.unit;

@@ -17,6 +17,7 @@ struct TtlUnit {
   const char* symbol = "ms";  // for --ttl-unit
   const char* name = "milliseconds";
   uint64_t length_ms = 1;
+  bool is_given = false;  // by the user, who may also give the default
   bool operator==(const TtlUnit& other) const {
     return length_ms == other.length_ms;
   }
