@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
-#include <fstream>
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
 #include "bench/replication/methods.h"
+#include "common/input_file.h"
+#include "common/status_macros.h"
+#include "common/version.h"
 
 namespace whale::bench::replication {
 namespace {
@@ -73,7 +75,7 @@ nlohmann::ordered_json ToJson(const Case& config, const Result& result) {
       {"coalesces", config.coalesces},
       {"seed", config.seed}};
   if (config.method == "whale") {
-    json["cluster_version"] = config.cluster_version;
+    json["cluster_version"] = kReleaseVersions.newest;
     json["any_replica"] = !config.has_default_reads;
     json["waits_for_all"] = config.waits_for_all;
     json["mirrors"] = config.mirrors;
@@ -92,10 +94,7 @@ nlohmann::ordered_json ToJson(const Case& config, const Result& result) {
 }
 
 absl::StatusOr<sim::Costs> ReadCosts(const std::string& path) {
-  std::ifstream file(path);
-  if (!file) return absl::NotFoundError(absl::StrCat("cannot read ", path));
-  std::string text;
-  std::getline(file, text, '\0');
+  WHALE_ASSIGN_OR_RETURN(const std::string text, ReadText(path));
   const auto json = nlohmann::ordered_json::parse(text, nullptr, false);
   if (!json.is_object()) {
     return absl::InvalidArgumentError(absl::StrCat(

@@ -64,8 +64,8 @@ def splits(lab: Lab) -> Iterator[Row]:
 
             def split() -> None:
                 began = time.monotonic()
-                whale.cluster.tool("admin", "split", "--shards", 2, "--end-old-clients",
-                                   "--end-atomicity", "--wait", "--interval", "20ms")
+                whale.cluster.tool("admin", "split", "--shards", 2, "--end-atomicity",
+                                   "--wait", "--interval", "20ms")
                 figures["time, s"] = time.monotonic() - began
             with heap_peaks_mib(whale.cluster) as peaks:
                 figures["longest pause of writes, ms"] = longest_wait_ms(whale, split)

@@ -161,8 +161,7 @@ groups:
           summary: Live data fills more than 80 % of a pool
           description: Puts are refused from 92 % on. Delete keys, or restart the server with a larger --pool-bytes. `whale status` names other ways.
       - alert: WhaleReplicationLag
-        # Older servers export only microseconds.
-        expr: max(whale_shard_lag_seconds or whale_shard_lag_microseconds / 1e6) > 5
+        expr: max(whale_shard_lag_seconds) > 5
         for: 1m
         labels: {severity: warning}
         annotations:

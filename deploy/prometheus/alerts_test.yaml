@@ -265,19 +265,6 @@ tests:
           - exp_labels: {severity: warning}
             exp_annotations:
               summary: A replica is more than 5 s behind
-  - name: a replica of an older release falls behind
-    interval: 1m
-    input_series:
-      - {series: 'whale_shard_lag_microseconds{shard="0"}', values: 0x19}
-      - {series: 'whale_shard_lag_microseconds{shard="1"}', values: 4000000x4 6000000x4}
-    alert_rule_test:
-      - {eval_time: 4m, alertname: WhaleReplicationLag}
-      - eval_time: 7m
-        alertname: WhaleReplicationLag
-        exp_alerts:
-          - exp_labels: {severity: warning}
-            exp_annotations:
-              summary: A replica is more than 5 s behind
   - name: configurations change once a minute, then ten times
     interval: 1m
     input_series:

@@ -52,11 +52,6 @@ int RunSetChain(const ChainFlags& flags) {
   if (!client.ok()) return PrintError(client.status());
   WarnOfUnusedWaitFlags(common);
   const auto reply = (*client)->SetChain(plan.set_chain(), common.timeout);
-  if (absl::IsUnimplemented(reply.status())) {
-    return PrintError(absl::UnimplementedError(
-        "the coordinator's release cannot fix a chain; upgrade the "
-        "coordinators"));
-  }
   return FinishRequest(reply, plan, common, **client);
 }
 

@@ -46,7 +46,7 @@ using Values = std::map<uint64_t, proto::MissingValue>;
 
 constexpr char kWhyUncertain[] =
     "A previous value is uncertain if the members do not all have it, or it "
-    "was declared lost; for a new key, also below cluster version 19. Bring "
+    "was declared lost. Bring "
     "back a pool with the missing value, write or delete the key, or use "
     "--confirm without --keep-previous";
 
@@ -151,10 +151,6 @@ absl::Status KeepPrevious(control::ClusterClient& client, uint32_t shard,
     const absl::Status status =
         is_any_certain ? client.DeclareLost(request, timeout).status()
                        : absl::OkStatus();
-    if (absl::IsInvalidArgument(status)) {
-      return absl::FailedPreconditionError(
-          "--keep-previous needs a coordinator of release 0.19.0 or later");
-    }
     // That one is the reply during a change.
     if (!absl::IsFailedPrecondition(status)) WHALE_RETURN_IF_ERROR(status);
     absl::SleepFor(absl::Milliseconds(200));

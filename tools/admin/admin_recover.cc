@@ -119,10 +119,6 @@ int RunRecover(const RecoverFlags& flags) {
   WarnIfUnused(flags.accept_loss && !flags.confirm, "accept-loss",
                "without --confirm");
   const absl::StatusOr<proto::RecoverReply> reply = RecoverStore(flags);
-  if (absl::IsUnimplemented(reply.status())) {
-    return PrintError(absl::UnimplementedError(
-        "the coordinator's release cannot recover a store: upgrade it"));
-  }
   if (!reply.ok()) return PrintError(WithCure(reply.status()));
   Print(flags.json ? RecoveryJson(*reply) : RecoveryText(*reply));
   return kExitOk;
@@ -136,8 +132,8 @@ void RegisterRecover(Program& program) {
       "Start a coordinator with an empty or old store, and all servers with "
       "their pools. Without --confirm, the command only shows what it would "
       "store. What no running server remembers, such as the policy, comes from "
-      "the old store or the coordinator's flags. From cluster version 16 on, "
-      "the pools know the number of replicas.");
+      "the old store or the coordinator's flags. The number of replicas "
+      "comes from the pools, if they have stored it.");
   auto flags = std::make_shared<RecoverFlags>();
   Options& options = command.options;
   AddCoordinatorsFlag(&options, &flags->cluster);

@@ -60,11 +60,6 @@ int RunSetReplicas(const ReplicasFlags& flags) {
 
   const auto reply =
       (*client)->SetReplicas(plan.set_replicas(), common.timeout);
-  if (absl::IsUnimplemented(reply.status())) {
-    return PrintError(absl::UnimplementedError(
-        "the coordinator's release cannot change the number of replicas; "
-        "upgrade the cluster, then run `whale admin raise-version`"));
-  }
   return FinishRequest(reply, plan, common, **client);
 }
 

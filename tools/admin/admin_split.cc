@@ -68,11 +68,6 @@ absl::Status SplitShards(const SplitFlags& flags) {
   request.set_end_old_clients(flags.end_old_clients && !flags.cancel);
   request.set_end_atomicity(flags.end_atomicity && !flags.cancel);
   const auto reply = client->Split(request, flags.timeout);
-  if (absl::IsUnimplemented(reply.status())) {
-    return absl::UnimplementedError(
-        "the coordinator's release cannot split shards: upgrade the cluster, "
-        "and run `whale admin raise-version`");
-  }
   WHALE_RETURN_IF_ERROR(reply.status());
   PrintWarnings(*reply);
   Print((flags.json ? nlohmann::json{{"message", reply->message()}}.dump()
@@ -99,8 +94,9 @@ void RegisterSplit(Program& program) {
                    "shards that the cluster is to have, at most 256");
   options.AddFlag("cancel", &flags->cancel,
                   "stop splitting; a shard that is past its copy is finished");
-  options.AddFlag("end-old-clients", &flags->end_old_clients,
-                  "accept that clients below version 12 are refused for good");
+  options.AddFlag(
+      "end-old-clients", &flags->end_old_clients,
+      "also refuse clients that do not speak the cluster's version");
   options.AddFlag("end-atomicity", &flags->end_atomicity,
                   "accept that a cluster of one shard without key tags loses "
                   "atomic commands on several keys");

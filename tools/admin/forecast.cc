@@ -26,11 +26,6 @@ absl::Status PrintForecast(const proto::ForecastRequest& request,
     if (reply.ok()) Print(reply->message() + "\n");
     return absl::OkStatus();
   }
-  if (absl::IsUnimplemented(reply.status())) {
-    return absl::FailedPreconditionError(
-        "the coordinator is of a release without --dry-run; upgrade it. "
-        "Nothing was changed");
-  }
   if (!reply.ok()) return reply.status();
   if (reply->has_reply() && !flags.json) {
     PrintWarnings(reply->reply());

@@ -19,8 +19,7 @@ struct ForecastFlags {
 void AddForecastFlags(Options* options, ForecastFlags* flags);
 
 // Errors: the coordinator is unreachable; in a dry run, all others, too.
-// Otherwise these are silent: the request itself reports its errors, and older
-// coordinators make no forecasts.
+// Otherwise these are silent: the request itself reports its errors.
 absl::Status PrintForecast(const proto::ForecastRequest& request,
                            const ForecastFlags& flags, absl::Duration timeout,
                            control::ClusterClient& client);

@@ -6,7 +6,6 @@
 #include "absl/time/time.h"
 #include "common/printable.h"
 #include "common/status_macros.h"
-#include "common/version.h"
 #include "gateway/store/database_keys.h"
 #include "tools/base/output.h"
 #include "tools/records/records.h"
@@ -34,7 +33,7 @@ absl::Status ClusterDump::DumpAll(std::optional<int> database) {
   WHALE_RETURN_IF_ERROR(AddListed(
       {.prefix = gateway::DatabasePrefix(first), .with_reserved = first != 0}));
   // Redis's databases 1 to 15, under their stored names.
-  if (!database && client_->cluster().version >= kVersion12) {
+  if (!database) {
     WHALE_RETURN_IF_ERROR(AddListed(
         {.prefix = gateway::AllDatabasesPrefix(), .with_reserved = true}));
   }

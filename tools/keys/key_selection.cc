@@ -1,6 +1,5 @@
 #include "tools/keys/key_selection.h"
 
-#include "common/reserved_keys.h"
 #include "common/status_macros.h"
 #include "gateway/store/database_keys.h"
 
@@ -22,8 +21,6 @@ absl::Status KeySelection::Walk(
   do {
     WHALE_ASSIGN_OR_RETURN(const ListResult page, client->ListKeys(list));
     for (const ListedKey& listed : page.keys) {
-      // Servers of version 11 list reserved keys unasked.
-      if (database == 0 && IsReservedKey(listed.key)) continue;
       WHALE_RETURN_IF_ERROR(
           visit(listed, gateway::SplitStoredKey(listed.key).second));
     }

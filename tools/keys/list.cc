@@ -37,7 +37,7 @@ class KeyPrinter {
       absl::Status status = ScanIfSorted();
       // The walk has its own words for a prefix that is too long.
       if (!absl::IsFailedPrecondition(status) &&
-          !absl::IsUnimplemented(status) && !absl::IsInvalidArgument(status)) {
+          !absl::IsInvalidArgument(status)) {
         return status;
       }
     }

@@ -11,7 +11,6 @@
 #include "common/printable.h"
 #include "common/status_macros.h"
 #include "common/units.h"
-#include "common/version.h"
 #include "tools/backup/cluster_source.h"
 #include "tools/backup/volume_copy.h"
 #include "tools/load/bulk_client.h"
@@ -159,11 +158,6 @@ class ClusterTarget final : public RefillTarget {
 absl::StatusOr<std::unique_ptr<RefillTarget>> ConnectRefillTarget(
     const ClusterFlags& flags, bool is_quiet) {
   WHALE_ASSIGN_OR_RETURN(auto client, ConnectTo(flags));
-  if (client->cluster().version < kVersion12) {
-    return absl::FailedPreconditionError(
-        "--lost records its progress in the cluster, which needs cluster "
-        "version 12; upgrade all servers, and run whale admin raise-version");
-  }
   WHALE_ASSIGN_OR_RETURN(ClientOptions options, ClientOptionsOf(flags));
   return std::make_unique<ClusterTarget>(flags, std::move(options),
                                          std::move(client), is_quiet);

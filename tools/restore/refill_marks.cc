@@ -20,7 +20,7 @@ RefillMarks::RefillMarks(const ClusterFacts& facts)
       restore_us_(facts.receipt ? facts.receipt->began_us : 0),
       marks_(std::max(facts.first_shards, kMaxSplitShards)) {
   WHALE_CHECK(first_shards_ > 0);
-  // With the tag of scripts, 0.16.0 neither backs them up nor evicts them.
+  // Keys with the tag of scripts are neither backed up nor evicted.
   const std::string prefix =
       std::string(kReservedPrefix) + kScriptKeyTag + "/refill/";
   for (uint32_t number = 0, found = 0; found < slices(); ++number) {

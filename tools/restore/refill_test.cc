@@ -210,7 +210,6 @@ TEST_F(RefillTest, UnsavedRecordsKeepTheBreakOpenUntilARepeatSavesThem) {
     ASSERT_TRUE(report.ok()) << report.status();
     EXPECT_TRUE(report->shortfalls.empty());
     EXPECT_THAT(report->why_unsaved.ToString(), HasSubstr("cannot write"));
-    // That is what keeps 0.16.0 from completing it.
     EXPECT_THAT(ToText(source_.facts.receipt.value_or(RestoreReceipt())),
                 HasSubstr(R"("may_be_stale":true)"));
     EXPECT_EQ(BackUp(), 1U);

@@ -97,10 +97,6 @@ int CheckHostLoss(control::ClusterClient& client, const StatusFlags& flags) {
   }
   const auto status = client.GetStatus(flags.timeout);
   if (!status.ok()) return PrintError(WithCure(status.status()));
-  if (!status->has_control_plane()) {
-    return PrintError(absl::UnimplementedError(
-        "the leading coordinator is too old for this check; upgrade it"));
-  }
   Print(Printable(flags.json ? daemon::StatusJson(*status)
                              : HostLossLine(status->control_plane())));
   return status->control_plane().survives_host_loss() ? kExitOk : kExitNo;

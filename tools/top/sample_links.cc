@@ -57,7 +57,7 @@ TopFrame SampleLinks::NextFrame() {
   TopFrame frame;
   for (auto& [server, link] : links_) {
     if (const auto sample = std::exchange(link.sample, std::nullopt)) {
-      // Of an older server, at least the busiest rows can be ranked by bytes.
+      // If the second sample is missing, the busiest rows are ranked by bytes.
       frame.Add(server, *sample, link.by_bytes.value_or(*sample));
     } else {
       frame.AddMissing(server, link.trouble.empty() ? "has only begun to sample"
@@ -202,8 +202,6 @@ void SampleLinks::OnReply(std::string_view message, Link* link) {
         sample.header.window_ns > 0) {
       link->by_bytes = std::move(sample);
     }
-  } else if (reply.result == wire::Result::kInvalid) {
-    link->trouble = "is too old for `whale top`; upgrade it to 0.15 or later";
   } else if (reply.result == wire::Result::kResourceExhausted) {
     link->trouble = absl::StrCat("already serves ", wire::kMaxSampleViewers,
                                  " runs of `whale top`; end one of them");

@@ -56,7 +56,6 @@ absl::Status EntryWriter::Write(const Entry& entry) {
     WHALE_RETURN_IF_ERROR(file_.Write(part));
   }
   ++summary_.entries;
-  has_typed_ = has_typed_ || entry.typed;
   return absl::OkStatus();
 }
 

@@ -58,14 +58,12 @@ class EntryWriter {
   // The file is durable under its name when this returns ok.
   absl::Status Commit() { return file_.Commit(DirectorySync::kIfSupported); }
   const FileSummary& summary() const { return summary_; }
-  bool has_typed() const { return has_typed_; }
 
  private:
   explicit EntryWriter(ReplacementFile file) : file_(std::move(file)) {}
 
   ReplacementFile file_;
   FileSummary summary_;
-  bool has_typed_ = false;
 };
 
 class EntryReader {

@@ -14,18 +14,10 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-// Readers ignore members that they do not know. Format 2 differs only in that a
-// shard may be forked, which a reader of format 1 would restore wrongly. Format
-// 3 has volumes, which older readers would leave out. Format 4 has typed
-// values, which they would take for corruption. Format 5 is of a cluster that
-// was split, whose backups differ in their number of shards. Format 6 has
-// skipped parts, which older readers would restore without a word.
-constexpr int kPlainFormat = 1;
-constexpr int kForkedFormat = 2;
-constexpr int kVolumesFormat = 3;
-constexpr int kTypedFormat = 4;
-constexpr int kSplitFormat = 5;
-constexpr int kPartialFormat = 6;
+// Readers ignore members that they do not know. The format rises with each
+// member that they must not ignore. So a manifest of an earlier format only
+// lacks members, and needs no reader of its own.
+constexpr int kManifestFormat = 6;
 
 constexpr size_t kMaxManifestBytes = 4 * kMiB;
 constexpr size_t kMaxManifestDepth = 8;
@@ -238,7 +230,6 @@ uint64_t IdentityOf(const Manifest& manifest) {
 }
 
 std::string ToText(const Manifest& manifest) {
-  int format = kPlainFormat;
   Json shards = Json::array();
   for (const ShardBackup& shard : manifest.shards) {
     shards.push_back({{"lsn", shard.lsn},
@@ -248,11 +239,6 @@ std::string ToText(const Manifest& manifest) {
                       {"crc32c", shard.file.crc32c},
                       {"incarnations", shard.incarnations},
                       {"forked", shard.is_forked}});
-    if (shard.is_forked) format = std::max(format, kForkedFormat);
-    if (shard.has_typed) {
-      format = kTypedFormat;
-      shards.back()["typed"] = true;
-    }
     if (shard.is_skipped) shards.back()["skipped"] = true;
   }
   Json backup = {{"cluster", manifest.cluster},
@@ -260,11 +246,9 @@ std::string ToText(const Manifest& manifest) {
                  {"shards", std::move(shards)},
                  {"builds_on", manifest.builds_on}};
   if (!manifest.volumes.empty()) {
-    format = std::max(format, kVolumesFormat);
     backup["volumes"] = VolumesToJson(manifest.volumes);
   }
   if (manifest.first_shards != 0) {
-    format = kSplitFormat;
     backup["first_shards"] = manifest.first_shards;
   }
   if (!manifest.lost_volumes.empty())
@@ -272,9 +256,9 @@ std::string ToText(const Manifest& manifest) {
   if (manifest.lost_values != 0) backup["lost_values"] = manifest.lost_values;
   if (manifest.skips_volumes) backup["skips_volumes"] = true;
   if (manifest.history) backup["history"] = RecordToJson(*manifest.history);
-  if (IsPartial(manifest)) format = kPartialFormat;
-  const Json all = {
-      {"format", format}, {"backup", backup}, {"crc32c", ChecksumOf(backup)}};
+  const Json all = {{"format", kManifestFormat},
+                    {"backup", backup},
+                    {"crc32c", ChecksumOf(backup)}};
   return all.dump(/*indent=*/1) + "\n";
 }
 
@@ -286,12 +270,11 @@ absl::StatusOr<Manifest> ParseManifest(const std::string& text) {
   try {
     const Json all = Json::parse(text);
     const Json& format = all.at("format");
-    if (format != kPlainFormat && format != kForkedFormat &&
-        format != kVolumesFormat && format != kTypedFormat &&
-        format != kSplitFormat && format != kPartialFormat) {
-      return absl::DataLossError(absl::StrCat(
-          "has format ", QuotedInput(format.dump()),
-          ", and this release reads 1 to 6; use the release that wrote it"));
+    if (!format.is_number_integer() || format < 1 || format > kManifestFormat) {
+      return absl::DataLossError(
+          absl::StrCat("has format ", QuotedInput(format.dump()),
+                       ", and this release reads 1 to ", kManifestFormat,
+                       "; use the release that wrote it"));
     }
     const Json& backup = all.at("backup");
     if (all.at("crc32c") != ChecksumOf(backup)) {
@@ -312,7 +295,6 @@ absl::StatusOr<Manifest> ParseManifest(const std::string& text) {
            .file = SummaryIn(shard),
            .incarnations = shard.value("incarnations", std::vector<uint64_t>()),
            .is_forked = shard.value("forked", false),
-           .has_typed = shard.value("typed", false),
            .is_skipped = shard.value("skipped", false)});
     }
     for (const Json& volume : backup.value("volumes", Json::array())) {

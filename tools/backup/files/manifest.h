@@ -31,7 +31,6 @@ struct ShardBackup {
   // The shard's history is not that of the backup before, so earlier files may
   // have other values under the same versions. This file has all values.
   bool is_forked = false;
-  bool has_typed = false;  // the file has typed values
   // The shard was unavailable, and the file is empty. So the backup has the
   // shard as the one before has it; with `names_all_keys`, not at all.
   bool is_skipped = false;

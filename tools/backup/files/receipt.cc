@@ -31,8 +31,7 @@ std::string ToText(const RestoreReceipt& receipt) {
       {"source", receipt.source},       {"cluster", receipt.cluster},
       {"loss_mark", receipt.loss_mark}, {"lost_values", receipt.lost_values}};
   for (const RefillReceipt& refill : receipt.refills) {
-    // A repeat by 0.16.0 reads no marks, and would complete an unsaved refill.
-    // It completes none that may be stale.
+    // An unsaved refill is stored as a special case of a stale one.
     json["refills"].push_back(
         {{"shard", refill.loss.shard},
          {"lsn", refill.loss.lsn},

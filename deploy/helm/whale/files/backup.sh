@@ -1,6 +1,5 @@
 # shellcheck shell=bash
-# One run of the CronJob. An image before 0.15 would refuse these settings as flags; as variables
-# it ignores them, and continues its single series of backups.
+# One run of the CronJob.
 export WHALE_FULL_EVERY=${FULL_HOURS}h WHALE_KEEP_FULL=$KEEP_FULL WHALE_CLOSE_BREAK=$CLOSE_BREAK
 trap 'exit 143' TERM
 code=0

@@ -40,7 +40,7 @@ while token_is_refused; do
   if [[ $SECONDS -ge $TOKEN_SECONDS ]]; then
     [[ $EVENT == rollback || $CHANGE == "$ALLOWED" ]] ||
       fail "the coordinators do not accept the admin token. A new tokens.existingSecret must" \
-        "begin as a copy of the old one, and images before 0.15 read tokens only at their start." \
+        "begin as a copy of the old one." \
         "To accept an outage, repeat this upgrade with --set allowDegraded=$CHANGE"
     break
   fi

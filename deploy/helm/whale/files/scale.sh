@@ -8,7 +8,6 @@ known=$(jq '[.servers[].server, .shards[].placed[], .drained[], .draining[]]
   | map(if env.WORKERS == "1" then . else . / 100 | floor end) | unique' status.json)
 mapfile -t leaving < <(jq '.[] | select(. > (env.SERVERS | tonumber))' <<<"$known")
 
-# Only for a change, since the coordinators of an older image have no such call.
 planned=$(jq '[.shards[].placed | length] | min' status.json)
 if [[ $planned -gt $REPLICAS && -z ${EVENT-} ]]; then
   # An install on kept volumes may just have omitted the value.

@@ -3,7 +3,6 @@
 {{- $labels := include "whale.labels" (list . "gateway") }}
 {{- /* Its clients bring their own tokens. */}}
 {{- $pod := dict "root" . "component" "gateway" "token" "read-only" }}
-{{- /* Not a flag, which an image of 0.15.1 would refuse. */}}
 {{- $_ := set $pod "env" (dict "WHALE_SENTINEL_PORT" "26379") }}
 apiVersion: v1
 kind: Service
