@@ -35,7 +35,7 @@ install_libraries() {
   micromamba create --quiet --yes --prefix "$PREFIX" --override-channels --channel conda-forge \
     gcc gxx sysroot_linux-64=2.34 pkg-config libgrpc libprotobuf libabseil gtest gmock spdlog \
     cli11 nlohmann_json tomlplusplus prometheus-cpp libmicrohttpd gnutls openssl libcurl \
-    liburing rdma-core xxhash libhiredis zlib actionlint
+    liburing rdma-core xxhash libhiredis zlib utfcpp actionlint
   borrow_from_system
   touch "$PREFIX/complete"
 }

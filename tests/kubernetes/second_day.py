@@ -1,7 +1,6 @@
 """What happens to a release after its first day. trials.py runs these trials after its own.
 
-The procedures are the commands of docs/kubernetes.md. OLD_IMAGE may name an image of release
-47ab039a; without it, only the chart of that release is old.
+The procedures are the commands of docs/kubernetes.md.
 """
 import json
 import os
@@ -209,7 +208,7 @@ class OtherReleases(unittest.TestCase):
             values = ("poolSize=256Mi,server.cpu=100m,coordinators=1,shards=2,backup.claim=backups,"
                       f"oneNode=true,backup.directory=old-{os.getpid()}-{number}")
             DB.helm(f"install old {work}/old.tgz --wait --set",
-                    f"{values},image={os.environ.get('OLD_IMAGE', IMAGE)}")
+                    f"{values},image={IMAGE}")
             as_role("read-write", "whale put key before --timeout 60s", "old-whale")
             back_up("old-whale")
             before = secrets()

@@ -45,12 +45,6 @@ repack() ( # DEB OLD|NEW
   cd "$files/parts"
   dpkg-deb --extract "$1" .
   "$top/deploy/release/archive.sh" "$PWD/usr"
-  if [[ $2 == OLD ]]; then
-    # If its launcher passes --argv0, 0.19.0 cannot start workers, and a cluster's workers are
-    # permanent. So only with this change can one life have both that release and several workers.
-    sed -i 's/ --argv0 "[$]0"//' whale-*/bin/whale
-    tar --owner=0 --group=0 --sort=name -czf whale-*.tar.gz whale-*/
-  fi
   mv whale-*.tar.gz "../whale-$2-linux-x86_64.tar.gz"
   if [[ $form == archive ]]; then
     "$top/deploy/release/wheel.sh" "$PWD/usr"

@@ -232,8 +232,7 @@ class BreaksTest(TestCase):
         self.assertEqual(self.keys(cluster), sorted([*KEYS, "lock"]))
         self.lose_pools(cluster, *SERVERS)
         check_grows()
-        cluster.tool("admin", "split", "--shards", 2, "--end-old-clients", "--end-atomicity",
-                     "--wait")
+        cluster.tool("admin", "split", "--shards", 2, "--end-atomicity", "--wait")
         check_grows()
 
     def test_versions_keep_growing_if_store_and_shard_are_lost_together(self):

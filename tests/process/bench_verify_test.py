@@ -67,8 +67,7 @@ class VerifyTest(TestCase):
             self.await_writes()
             repair(server)
             self.cluster.wait_until_served_by(*SERVERS)
-        self.cluster.tool("admin", "split", "--shards", 2, "--end-old-clients", "--end-atomicity",
-                          "--wait")
+        self.cluster.tool("admin", "split", "--shards", 2, "--end-atomicity", "--wait")
         self.await_writes()
         result = self.finish(0)
         self.assertEqual(result["verdict"], "passed")

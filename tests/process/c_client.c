@@ -176,12 +176,14 @@ static void OperationsHaveTheirOwnTimeouts(whale_client *client) {
   CHECK(whale_write(client, &put, NULL) == WHALE_UNAVAILABLE);
   CHECK(whale_failure_outcome() == WHALE_OUTCOME_NOT_APPLIED);
   CHECK(whale_commit(client, &batch, NULL) == WHALE_INVALID_ARGUMENT);
-  // The structs of an earlier header end before the timeout.
-  put.size = offsetof(whale_mutation, timeout_ms);
-  CHECK(whale_write(client, &put, NULL) == WHALE_OK);
+  put.timeout_ms = 0;
   CHECK(whale_commit(client, &batch, NULL) == WHALE_UNAVAILABLE);
-  batch.size = offsetof(whale_batch, timeout_ms);
+  batch.timeout_ms = 0;
   CHECK(whale_commit(client, &batch, NULL) == WHALE_OK);
+  // The struct of a header from before 0.20.0 ends before the timeout.
+  put.size = offsetof(whale_mutation, timeout_ms);
+  CHECK(whale_write(client, &put, NULL) == WHALE_INVALID_ARGUMENT);
+  CHECK_SAYS("compile it again");
 
   whale_transaction *transaction = whale_transaction_begin(client);
   whale_transaction_set_timeout(transaction, -1);

@@ -76,8 +76,11 @@ expect "dumped" 0 '^tsv-key	tsv.tvalue$' cat "$work/dump.tsv"
 printf '\xEF\xBB\xBFtsv-key\r\n' >"$work/windows-keys"
 expect "dump of keys from Windows" 0 'dumped 1 records' \
   "$whale" dump --keys "$work/windows-keys" "$work/dump.tsv"
-expect "a name does not ask for CSV" 0 'add --format csv' \
+expect "a name asks for CSV" 0 'dumped 1 records' \
   "$whale" dump --keys "$work/keys" "$work/dump.csv"
+expect "dumped with a header" 0 '^key,value,ttl_ms' cat "$work/dump.csv"
+expect "a flag overrides the name" 0 '' \
+  "$whale" dump --format tsv --keys "$work/keys" "$work/dump.csv"
 expect "dumped as TSV" 0 '' cmp "$work/dump.tsv" "$work/dump.csv"
 expect_sh "dump as CSV" 0 '^"tsv-key","tsv.value"' \
   "'$whale' dump --format csv --keys '$work/keys' -"

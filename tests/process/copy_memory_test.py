@@ -49,8 +49,7 @@ class CopyMemoryTest(unittest.TestCase):
         cluster.start(3)
         self.check("refill")
 
-        cluster.tool("admin", "split", "--shards", 2, "--end-old-clients", "--end-atomicity",
-                     "--wait")
+        cluster.tool("admin", "split", "--shards", 2, "--end-atomicity", "--wait")
         self.assertEqual(len(cluster.status()["shards"]), 2)
         self.check("split")
 

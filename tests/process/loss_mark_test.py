@@ -4,7 +4,7 @@ and intact data stays readable.
 
   loss_mark_test.py WHALE [TEST...]
 
-With WHALE_LAST_RELEASE, the path of an earlier release's `whale`, that release
+With WHALE_LAST_RELEASE, the path of the last release's `whale`, that release
 suffers the loss, and the cluster is upgraded afterwards.
 """
 import os
@@ -109,8 +109,9 @@ class LossMarkTest(TestCase):
         self.recover(wiped=[1])
         check()
         self.cluster.tool("admin", "raise-version")
+        version = self.cluster.status()["cluster_version"]
         wait_for("the pools", lambda: all(
-            server["pool_version"] >= 13 for server in self.cluster.status()["servers"]))
+            server["pool_version"] == version for server in self.cluster.status()["servers"]))
         self.recover(restarted=SERVERS)
         check()
 

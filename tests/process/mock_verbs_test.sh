@@ -16,8 +16,7 @@ fi
 export MOCK_VERBS_DIR=$work
 on_mock=(env "LD_PRELOAD=$2")
 older=${WHALE_OLDER:-$whale}
-# Older releases do not work on most of these.
-[[ -n ${WHALE_OLDER-} ]] || export MOCK_VERBS=grh,pkeys,nosrq,late-flush
+export MOCK_VERBS=grh,pkeys,nosrq,late-flush
 
 serve() { # SERVER PROGRAM
   local prefix=("${on_mock[@]}")

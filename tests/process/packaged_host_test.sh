@@ -159,11 +159,8 @@ fails_with "is lost, run $backups enable $(printf %q "$destination") here" back_
 "$backups" disable
 [[ $(ls -lR --full-time "$destination") == "$before" ]] || fail "it has changed another's destination"
 
-echo "An enable by 0.17.0 counts if it is the last, and without an owner all timers run."
-echo "$destination" >/etc/whale/backup-destination
-touch --date yesterday /etc/whale/backup-destination
-fails_with "belongs to" back_up
-touch /etc/whale/backup-destination
+echo "Without an owner, all timers run."
+"$backups" enable "$destination"
 back_up
 fails_with "belongs to" on_other "$backups" run
 mkdir "$destination/second"

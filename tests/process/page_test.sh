@@ -187,7 +187,7 @@ expect "the server returned" "All is well" "$TITLE"
 admin() { "$whale" admin "$@" --cluster "127.0.0.1:$port" >/dev/null || fail "admin $1 fails"; }
 "$whale" bench ycsb --phase load --records 20000 --quiet --cluster "127.0.0.1:$port" >/dev/null
 admin set-policy --copy-bytes-per-second 256KiB
-admin split --shards 4 --end-old-clients
+admin split --shards 4
 expect "a split shows its progress" \
   'Splitting to 4 shards .* Shard 3 takes half of shard 0. It has copied [0-9.]+ [KM]iB of about' \
   'document.body.innerText.replace(/\s+/g, " ")'

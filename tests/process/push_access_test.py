@@ -61,10 +61,6 @@ class PushTest(unittest.TestCase):
         self.assertEqual(self.push("--user debian access", user="guest"), INSTALLS)
         self.assertEqual(self.push("--user --join access", "name of a user"), [])
 
-    def test_old_installer_gets_no_new_tokens(self) -> None:
-        Path("access/host1/tokens.generation").write_text("1\n")
-        self.assertEqual(self.push("access host1", "upgrade this host"), [])
-
 
 if __name__ == "__main__":
     unittest.main(argv=sys.argv[:1] + sys.argv[2:])

@@ -96,8 +96,7 @@ class LimitsTest(TestCase):
             return all(self.metric(host, "peers") == [2, 2] for host in SERVERS)
         wait_for("two peers each", have_two_peers)
         # Shard 0 is at the first workers, and its child at the second.
-        cluster.tool("admin", "split", "--shards", 4, "--end-old-clients", "--wait",
-                     "--interval", "100ms")
+        cluster.tool("admin", "split", "--shards", 4, "--wait", "--interval", "100ms")
         self.assertEqual([client.get(f"key{i}") for i in range(100)], [b"value"] * 100)
         wait_for("two peers each again", have_two_peers)
         wait_for("no link fault", lambda: "cannot reach" not in str(cluster.status()["warnings"]))

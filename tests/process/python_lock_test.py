@@ -109,16 +109,16 @@ class LockTest(TestCase):
         self.assertRaises(whale.InvalidArgument, self.client.lock, "")
 
     def test_c_refuses_bad_arguments(self):
-        call, session = whale._library.later, self.client._session.handle()
+        lib, session = whale._library, self.client._session.handle()
         lock, none = self.client.lock("a"), ctypes.c_void_p()
-        statuses = (call("lock_open")(None, b"a", 1, 0, 0, none),
-                    call("lock_open")(session, None, 1, 0, 0, none),
-                    call("lock_open")(session, b"a", 1, 0, 2, none),
-                    call("lock_open")(session, b"a", 1, 0, 0, None),
-                    call("lock_acquire")(lock._handle, -1), call("lock_release")(None),
-                    call("start_lock_hold")(None, 0, None, None))
+        statuses = (lib.lock_open(None, b"a", 1, 0, 0, none),
+                    lib.lock_open(session, None, 1, 0, 0, none),
+                    lib.lock_open(session, b"a", 1, 0, 2, none),
+                    lib.lock_open(session, b"a", 1, 0, 0, None),
+                    lib.lock_acquire(lock._handle, -1), lib.lock_release(None),
+                    lib.start_lock_hold(None, 0, None, None))
         self.assertEqual(set(statuses), {INVALID_ARGUMENT})
-        self.assertEqual((none.value, call("lock_token")(None)), (None, 0))
+        self.assertEqual((none.value, lib.lock_token(None)), (None, 0))
 
     def test_an_interrupted_waiter_does_not_take_the_lock(self):
         def interrupt(*_):

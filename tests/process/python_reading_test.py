@@ -61,11 +61,8 @@ class ReadingTest(TestCase):
             self.client.put(key, value)
             self.wait(self.aio.get(key))  # its session has seen the value
         self.client.write(whale.Put("typed", "value", typed=True))
-        # An older library does not know the type.
-        for kind in (whale._library.GET_MANY, 1000):
-            with mock.patch.object(whale._library, "GET_MANY", kind):
-                self.check_values(self.client.get_many, stored)
-                self.check_values(lambda *a, **k: self.wait(self.aio.get_many(*a, **k)), stored)
+        self.check_values(self.client.get_many, stored)
+        self.check_values(lambda *a, **k: self.wait(self.aio.get_many(*a, **k)), stored)
 
         keys = ["k1", "k2", "absent", "k3"] * 50
         for get_many in (self.client.get_many, lambda keys: self.wait(self.aio.get_many(keys))):

@@ -5,7 +5,7 @@ dumps, Redis commands and volumes, also if processes are killed.
   python_split_data_test.py WHALE [TEST...]
 
 WHALE_SPLIT_KILLS=all kills either primary and the coordinator in each step.
-OLD_WHALE names the program of an earlier release.
+OLD_WHALE names the program of the last release.
 """
 import json
 import os
@@ -47,8 +47,7 @@ class SplitDataTest(LoadTest):
         self.cluster.tool("status", "--wait-whole")
 
     def split(self, shards, *flags):
-        self.cluster.tool("admin", "split", "--shards", shards, "--end-old-clients",
-                          "--interval", "50ms", *flags)
+        self.cluster.tool("admin", "split", "--shards", shards, "--interval", "50ms", *flags)
 
     def dump(self, cluster):
         return contents(cluster.tool("dump", "--format", "json", "-").stdout)
@@ -71,9 +70,8 @@ class SplitDataTest(LoadTest):
         (self.directory / "format11-backup").rename(self.directory / "backups")
         self.cluster.start()
         self.cluster.tool("status", "--wait-whole")
-        self.cluster.tool("admin", "raise-version")
-        wait_for("the newest version", lambda: all(
-            server["pool_version"] >= 12 for server in self.cluster.status()["servers"]))
+        wait_for("pools that can grow", lambda: all(
+            server["pool_version"] >= 20 for server in self.cluster.status()["servers"]))
         self.cluster.stop_all()
         self.start_cluster()
 
@@ -226,16 +224,12 @@ class SplitDataTest(LoadTest):
         self.assertEqual((self.directory / "exported").read_bytes(), image.read_bytes())
 
     if "OLD_WHALE" in os.environ:
-        def test_old_client_works_or_is_told_to_upgrade(self):
+        def test_client_of_the_last_release_follows_a_split(self):
             old = os.environ["OLD_WHALE"]
             self.start_cluster()
             self.cluster.tool("put", "key", "value", whale=old)
             self.split(4, "--wait")
-            got = self.cluster.tool("get", "key", whale=old, code=None)
-            if b"speaks version 11," in subprocess.check_output([old, "--version"]):
-                self.assertIn(b"upgrade this client", got.stderr)
-            else:
-                self.assertEqual(got.stdout, b"value")
+            self.assertEqual(self.cluster.tool("get", "key", whale=old).stdout, b"value")
 
 
 if __name__ == "__main__":

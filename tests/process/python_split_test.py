@@ -25,9 +25,7 @@ class SplitTest(LoadTest):
         position = client.read_changes(0).next
         self.start_counters(timeout=60)
 
-        refused = self.cluster.tool("admin", "split", "--shards", 6, code=None)
-        self.assertIn(b"--end-old-clients", refused.stderr)
-        split = self.cluster.tool("admin", "split", "--shards", 6, "--end-old-clients",
+        split = self.cluster.tool("admin", "split", "--shards", 6,
                                   "--wait", "--interval", "50ms", "--json")
         self.assertEqual(json.loads(split.stdout.splitlines()[-1]),
                          {"shards": 6, "split": None, "moves": 0, "done": True})

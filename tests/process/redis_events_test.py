@@ -69,7 +69,7 @@ class EventsTest(TestCase):
         watcher.watch("k1")
         with repeating(*(client.dbsize for client in clients),
                        lambda: len(clients[0].keys())) as counts:
-            self.cluster.tool("admin", "split", "--shards", 3, "--end-old-clients",
+            self.cluster.tool("admin", "split", "--shards", 3,
                               "--end-atomicity", "--wait", "--interval", "50ms")
         self.assertEqual(set(counts), {3000})
 
@@ -116,7 +116,6 @@ class EventsTest(TestCase):
         cursor, _ = client.scan(0, count=1)
         self.assertTrue(0 < cursor >> 44 < 256)
         connect(2).scan(cursor)
-        connect(2).scan(cursor % (1 << 44))  # as an older gateway gives it
         other = (cursor >> 44) % 255 + 1 << 44 | cursor % (1 << 44)
         self.assertRaisesRegex(redis.ResponseError, "not of this cluster", client.scan, other)
 

@@ -54,8 +54,7 @@ class RestoreLostTest(TestCase):
         self.assertEqual((self.directory / name).read_bytes(), byte * 65536)
 
     def split(self, shards: int) -> None:
-        self.cluster.tool("admin", "split", "--shards", shards, "--end-old-clients",
-                          "--end-atomicity", "--wait")
+        self.cluster.tool("admin", "split", "--shards", shards, "--end-atomicity", "--wait")
         self.cluster.wait_until_served_by(*SERVERS)
 
     def lose_shard_0(self) -> None:

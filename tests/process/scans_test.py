@@ -128,7 +128,7 @@ class ScansTest(unittest.TestCase):
         scanned += [next(scan).key for _ in range(1500)]
         self.cluster.start(1)
         self.cluster.wait_until_served_by(*SERVERS)
-        self.cluster.tool("admin", "split", "--shards", 3, "--end-old-clients", "--wait")
+        self.cluster.tool("admin", "split", "--shards", 3, "--wait")
         self.assertEqual(scanned + [entry.key for entry in scan], keys)
 
     def test_scan_beyond_the_memory_limit_fails_and_other_calls_work(self):

@@ -3,7 +3,7 @@
 
   set_replicas_test.py WHALE [TEST...]
 
-$WHALE_LAST_RELEASE may name an older program, whose gateway then is one of the clients.
+$WHALE_LAST_RELEASE may name the last release's program, whose gateway then is one of the clients.
 """
 import json
 import os

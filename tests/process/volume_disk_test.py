@@ -360,8 +360,7 @@ class SplitDiskTest(ClusterTest):
         job = ("fio", "--name=job", "--ioengine=nbd", f"--uri={uri}", "--rw=randwrite", "--bs=4k",
                "--size=4M", "--fsync=8", "--verify=pattern", "--verify_state_save=0")
         self.expect(*job, '--verify_pattern="before"%o')
-        split = self.start(WHALE, "admin", "split", "--shards", 4, "--end-old-clients",
-                           "--end-atomicity", "--wait")
+        split = self.start(WHALE, "admin", "split", "--shards", 4, "--end-atomicity", "--wait")
         for number in itertools.count():
             pattern = f'--verify_pattern="round {number}"%o'
             self.expect(*job, pattern)

@@ -75,7 +75,7 @@ expect "a second process for the host" 2 'another process with server id 10[12]'
 
 expect "keys for all shards" 0 . "$whale" bench ycsb --records 1000 --phase load --quiet
 shards=7
-expect "a split" 0 . "$whale" admin split --shards $shards --end-old-clients --wait --interval 50ms
+expect "a split" 0 . "$whale" admin split --shards $shards --wait --interval 50ms
 await is_whole
 eventually "the child is on three hosts, too" 0 '^3$' "$whale status --json |
   jq '.shards[6].replicas | map(.server / 100 | floor) | unique | length'"

@@ -21,8 +21,6 @@ start_layout
 for client; do start_counter "$client" start; done
 all_continue "at its start" "$@"
 for number in 1 2 3 1 2 3 1 2 3; do
-  # An older gateway's stop may repeat writes.
-  [[ $number != 3 || -z ${OLD_WHALE-} ]] || continue
   stop "gateway-$number" || fail "gateway $number has failed"
   start_gateway $number
   # Its peers must know it before the next one stops.

@@ -252,7 +252,6 @@ class Cluster(_Commands):
                 if isinstance(self.network, Zones):
                     words += ["--zone", f"zone{member}", "--machine", f"host{member}"]
             words += ["--http-port", str(self.http_port(member))]
-            # As a variable, which earlier releases ignore.
             self.processes[member] = self._launch(member, whale, words, WHALE_FORM_WAIT="0s")
 
     def stop(self, *members: int, how: int = signal.SIGTERM) -> None:

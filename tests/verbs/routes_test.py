@@ -3,7 +3,7 @@
 
   on_mock.sh MOCK_LIBRARY routes_test.py WHALE [unittest's arguments]
 
-With WHALE_LAST_RELEASE, the path of an earlier release's `whale`, that release founds the cluster
+With WHALE_LAST_RELEASE, the path of the last release's `whale`, that release founds the cluster
 that is verified.
 """
 import os
@@ -101,8 +101,6 @@ class RoutesTest(TestCase):
             cluster.start(member)
             cluster.wait_until_served_by(*SERVERS)
             self.await_metadata()
-            if cluster.status()["cluster_version"] < 19:  # which introduced that route
-                self.assertNotIn("by_value", self.routes())
         cluster.tool("admin", "raise-version")
         wait_for("a mark", lambda: "by_value" in self.routes())
         self.await_metadata()
