@@ -10,6 +10,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/strip.h"
 #include "proto/control.pb.h"
+#include "proto/directives.pb.h"
 #include "proto/health.pb.h"
 
 namespace whale::control {
@@ -21,14 +22,14 @@ using grpc::reflection::v1alpha::ServerReflectionRequest;
 using grpc::reflection::v1alpha::ServerReflectionResponse;
 
 // None of them imports another file.
-std::array<const FileDescriptor*, 3> ServedFiles() {
+std::array<const FileDescriptor*, 3> PublicFiles() {
   return {proto::AdminReply::descriptor()->file(),
           grpc::health::v1::HealthCheckRequest::descriptor()->file(),
           ServerReflectionRequest::descriptor()->file()};
 }
 
-bool IsServedFile(const FileDescriptor* file) {
-  return std::ranges::count(ServedFiles(), file) != 0;
+bool IsPublicFile(const FileDescriptor* file) {
+  return std::ranges::count(PublicFiles(), file) != 0;
 }
 
 // Callers know a file by its path in the source, without the prefix that
@@ -38,7 +39,7 @@ std::string PublicName(const FileDescriptor* file) {
 }
 
 const FileDescriptor* FindByPublicName(const std::string& name) {
-  for (const FileDescriptor* file : ServedFiles()) {
+  for (const FileDescriptor* file : PublicFiles()) {
     if (PublicName(file) == name) return file;
   }
   return nullptr;
@@ -47,11 +48,11 @@ const FileDescriptor* FindByPublicName(const std::string& name) {
 void SetNotFound(ServerReflectionResponse* response) {
   auto* error = response->mutable_error_response();
   error->set_error_code(static_cast<int>(absl::StatusCode::kNotFound));
-  error->set_error_message("this coordinator serves nothing of that name");
+  error->set_error_message("the public API has nothing of that name");
 }
 
 void SetFile(const FileDescriptor* file, ServerReflectionResponse* response) {
-  if (!IsServedFile(file)) return SetNotFound(response);
+  if (!IsPublicFile(file)) return SetNotFound(response);
   google::protobuf::FileDescriptorProto description;
   file->CopyTo(&description);
   file->CopyJsonNameTo(&description);
@@ -61,7 +62,7 @@ void SetFile(const FileDescriptor* file, ServerReflectionResponse* response) {
 }
 
 void ListServices(ServerReflectionResponse* response) {
-  for (const FileDescriptor* file : ServedFiles()) {
+  for (const FileDescriptor* file : PublicFiles()) {
     for (int i = 0; i < file->service_count(); ++i) {
       response->mutable_list_services_response()->add_service()->set_name(
           file->service(i)->full_name());
@@ -74,7 +75,9 @@ void ListServices(ServerReflectionResponse* response) {
 bool IsServedService(const std::string& name) {
   const auto* service =
       DescriptorPool::generated_pool()->FindServiceByName(name);
-  return service != nullptr && IsServedFile(service->file());
+  return service != nullptr &&
+         (IsPublicFile(service->file()) ||
+          service->file() == proto::Directive::descriptor()->file());
 }
 
 ServerReflectionResponse Reflect(const ServerReflectionRequest& request) {
@@ -91,7 +94,7 @@ ServerReflectionResponse Reflect(const ServerReflectionRequest& request) {
             &response);
   } else if (const auto* type = pool.FindMessageTypeByName(
                  request.all_extension_numbers_of_type());
-             type != nullptr && IsServedFile(type->file())) {
+             type != nullptr && IsPublicFile(type->file())) {
     // No message has extensions.
     response.mutable_all_extension_numbers_response()->set_base_type_name(
         type->full_name());

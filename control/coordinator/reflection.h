@@ -1,4 +1,5 @@
-// What gRPC's server reflection says about a coordinator.
+// What gRPC's server reflection says about a coordinator. It describes only the
+// public API, and not the service Control, which is for Whale's own servers.
 //
 // Thread-safety: pure functions.
 #ifndef WHALE_CONTROL_COORDINATOR_REFLECTION_H_
@@ -10,7 +11,7 @@
 
 namespace whale::control {
 
-// `name`: with its package.
+// For health checks, which may also ask for Control. `name`: with its package.
 bool IsServedService(const std::string& name);
 
 grpc::reflection::v1alpha::ServerReflectionResponse Reflect(

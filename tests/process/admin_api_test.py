@@ -150,13 +150,16 @@ class AdminApiTest(TestCase):
             call = self.channel.stream_stream(
                 f"/grpc.reflection.{version}.ServerReflection/ServerReflectionInfo",
                 request.SerializeToString, reflection.ServerReflectionResponse.FromString)
-            listed, described, named, unknown = call(iter([
+            listed, described, named, *unknown = call(iter([
                 request(list_services=""),
                 request(file_containing_symbol="whale.proto.Admin.CheckPlan"),
                 request(file_by_filename="proto/control.proto"),
+                request(file_containing_symbol="whale.proto.Control"),
+                request(file_by_filename="proto/stored.proto"),
                 request(file_by_filename="proto/etcd.proto")]), metadata=bearer("read-only"))
-            self.assertLessEqual(
-                {"whale.proto.Admin", "whale.proto.Cluster", "grpc.health.v1.Health"},
+            self.assertEqual(
+                {"whale.proto.Admin", "whale.proto.Cluster", "grpc.health.v1.Health",
+                 "grpc.reflection.v1alpha.ServerReflection"},
                 {service.name for service in listed.list_services_response.service})
             file = descriptor_pb2.FileDescriptorProto.FromString(
                 *described.file_descriptor_response.file_descriptor_proto)
@@ -164,7 +167,8 @@ class AdminApiTest(TestCase):
                              set(pb.DESCRIPTOR.message_types_by_name))
             self.assertEqual(file.name, "proto/control.proto")
             self.assertEqual(named.file_descriptor_response, described.file_descriptor_response)
-            self.assertEqual(unknown.error_response.error_code, grpc.StatusCode.NOT_FOUND.value[0])
+            self.assertEqual([reply.error_response.error_code for reply in unknown],
+                             3 * [grpc.StatusCode.NOT_FOUND.value[0]])
             self.assertEqual(self.refusal(lambda: list(call(iter([request(list_services="")])))),
                              "UNAUTHENTICATED")
 
@@ -175,8 +179,9 @@ class AdminApiTest(TestCase):
         watch = self.channel.unary_stream("/grpc.health.v1.Health/Watch", *codecs)
         token = bearer("read-only")
         wait_for("a leader", lambda: check(request(), metadata=token).status == response.SERVING)
-        self.assertEqual(check(request(service="whale.proto.Admin"), metadata=token).status,
-                         response.SERVING)
+        for service in ("Admin", "Cluster", "Control"):
+            reply = check(request(service=f"whale.proto.{service}"), metadata=token)
+            self.assertEqual(reply.status, response.SERVING)
         self.assertEqual(self.refusal(lambda: check(request(service="x"), metadata=token)),
                          "NOT_FOUND")
         self.assertEqual(self.refusal(lambda: check(request())), "UNAUTHENTICATED")
