@@ -1,13 +1,15 @@
 #!/usr/bin/python3
-"""Adds what programs can rely on in a release to released.txt.
+"""Records in released.txt what others rely on in a release.
 
-  interface.py WHALE SOURCE [LIBWHALE]
+  interface.py WHALE SOURCE LIBWHALE
 
 Each line is one fact. The facts are commands, arguments, flags and their
 defaults, JSON keys with their types, metrics with their types and labels, HTTP
-routes, the gRPC API, the symbols and declarations of the C library, and the
-signatures of the Python package and of the Java client. JSON and
-metrics come from a healthy cluster with a gateway.
+routes, protobuf's calls and fields, the symbols and declarations of the C
+library, and the signatures of the Python package and of the Java client. JSON
+and metrics come from a healthy cluster with a gateway.
+
+interface_rules.py says which facts are recorded, and when one may go.
 """
 import ast
 import json
@@ -21,6 +23,8 @@ import zipfile
 from pathlib import Path
 from typing import Iterator, Optional
 
+import interface_rules
+
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.cluster import (COORDINATOR, Cluster, accepts, reserve_ports, run,  # noqa: E402
                              wait_for)
@@ -29,7 +33,7 @@ from support.java import jar_of  # noqa: E402
 RELEASED = Path(__file__).resolve().parent / "released.txt"
 DESCRIPTION_COLUMN = 30
 ROUTES = ("/", "/healthz", "/metrics", "/readyz", "/status.json")
-# Each runs with --json, if the build has it. {0} is the cluster's directory.
+# Each runs with --json. {0} is the cluster's directory.
 CLUSTER_COMMANDS = (
     "put key value", "cas other 0 value", "get key", "ttl key 1h", "ttl key",
     "get key", "list", "delete other", "load {0}/records.tsv", "status",
@@ -39,6 +43,7 @@ CLUSTER_COMMANDS = (
     "volume export disk {0}/image", "volume import copy {0}/image",
     "volume delete disk", "scan", "usage", "admin set-replicas 2 --dry-run",
     "admin add-server 4 --dry-run")
+PUBLIC_SERVICES = ("Admin", "Cluster")
 # They are null until a server has measured them.
 MEASURED_KEYS = ("sync_us", "cpu_wait_us", "round_trip_us")
 LOCAL_COMMANDS = ("log dump {0}/server-1/pool", "log verify {0}/server-1/pool",
@@ -46,8 +51,8 @@ LOCAL_COMMANDS = ("log dump {0}/server-1/pool", "log verify {0}/server-1/pool",
 
 
 def help_rows(text: str) -> Iterator[tuple[str, str]]:
-    """Yields the heading and the left column of each row of a help text, in the
-    form of releases before version 14: one heading for commands, and =DEFAULT."""
+    """Yields the heading and the left column of each row of a help text. All
+    commands get one heading, and a default is appended as =DEFAULT."""
     heading = ""
     for entry in re.split(r"\n(?!   )", text):
         line = entry.partition("\n")[0]
@@ -130,14 +135,12 @@ def http(role: str, port: int) -> Iterator[str]:
             yield from json_output(route, body)
 
 
-def commands(cluster: Cluster, facts: set[str]) -> Iterator[str]:
+def commands(cluster: Cluster) -> Iterator[str]:
     (cluster.directory / "records.tsv").write_text("loaded\tvalue\n")
     for template in CLUSTER_COMMANDS + LOCAL_COMMANDS:
         words = [w.format(cluster.directory) for w in template.split()]
         is_group = words[0] in ("admin", "log", "volume")
         name = " ".join(words[:2 if is_group else 1])
-        if f"flag whale {name} --json" not in facts:
-            continue
         result = (run(cluster.whale, *words, "--json", code=None)
                   if template in LOCAL_COMMANDS
                   else cluster.tool(*words, "--json", code=None))
@@ -148,14 +151,12 @@ def commands(cluster: Cluster, facts: set[str]) -> Iterator[str]:
     yield from json_output("bench ycsb", report.read_bytes())
 
 
-def ready_file(whale: str, work: Path, port: int,
-               facts: set[str]) -> Iterator[str]:
+def ready_file(whale: str, work: Path, port: int) -> Iterator[str]:
     ready = work / "ready"
-    has_gateway = "flag whale dev --redis-port VALUE" in facts
     with subprocess.Popen(
             [whale, "dev", "--port", str(port), "--replicas", "1", "--shards",
              "1", "--pool-bytes", "72MiB", "--ready-file", str(ready),
-             *(["--redis-port", str(port + 1)] if has_gateway else [])],
+             "--redis-port", str(port + 1)],
             stdout=subprocess.DEVNULL) as dev:
         try:
             wait_for("whale dev",
@@ -165,28 +166,51 @@ def ready_file(whale: str, work: Path, port: int,
             dev.terminate()
 
 
-def grpc(proto: Path) -> Iterator[str]:
-    """Yields the calls, and all messages and enums that they can carry."""
-    text = re.sub(r"//.*", "", proto.read_text())
-    package = re.findall(r"package (\S+);", text)[0]
+def carried(bodies: dict[str, str], roots: list[str]) -> list[str]:
+    """Returns the messages and enums `roots`, and all that they can contain."""
+    types = list(dict.fromkeys(roots))
+    for name in types:
+        types += {kind for kind in re.findall(r"(\w+) \w+\s*=", bodies[name])
+                  if kind in bodies and kind not in types}
+    return types
+
+
+def reserved_numbers(body: str) -> Iterator[int]:
+    for listed in re.findall(r"reserved ([\d\s,to]+);", body):
+        for first, last in re.findall(r"(\d+)(?: to (\d+))?", listed):
+            yield from range(int(first), int(last or first) + 1)
+
+
+def protobuf(source: str) -> Iterator[str]:
+    """Yields the calls of Whale's .proto files, what they can carry, and what is stored."""
+    text = re.sub(r"//.*", "", source)
     bodies = dict(re.findall(r"^(?:message|enum) (\w+) \{((?:\}|.*?^\}))", text,
                              re.M | re.S))
-    wanted = []
-    for service, body in re.findall(r"^service (\w+) \{(.*?)^\}", text,
-                                    re.M | re.S):
+    sent, public = [], []
+    for service, body in re.findall(r"^service (\w+) \{(.*?)^\}", text, re.M | re.S):
         for call, request, reply in re.findall(
                 r"rpc (\w+)\s*\((.*?)\)\s*returns\s*\((.*?)\)", body, re.S):
-            yield f"rpc {package}.{service}.{call}({request}) {reply}"
-            wanted += [request.split()[-1], reply.split()[-1]]
-    while wanted:
-        message = wanted.pop()
-        for kind, name, number in re.findall(
-                r"((?:repeated |optional )?\w+ )?(\w+)\s*=\s*(\d+)",
-                bodies.pop(message, "")):
-            # Generated code needs the name; programs that run, the number.
-            yield f"field {message}.{name} {kind}".strip()
-            yield f"field {message} number {number} {kind or name}".strip()
-            wanted += kind.split()[-1:]
+            yield f"rpc {service}.{call}({request}) {reply}"
+            sent += [request.split()[-1], reply.split()[-1]]
+            if service in PUBLIC_SERVICES:
+                public += sent[-2:]
+    field = re.compile(r"((?:repeated |optional )?\w+ )?(\w+)\s*=\s*(\d+)")
+    # Generated code needs the name of a field. Programs that run need only its number.
+    for message in carried(bodies, public):
+        for kind, name, number in field.findall(bodies[message]):
+            yield f"field {message}.{name} {kind}= {number}"
+    for message in carried(bodies, sent):
+        for kind, name, number in field.findall(bodies[message]):
+            yield f"wire {message} {number} {kind or name}".strip()
+        yield from (f"reserved {message} {number}" for number in reserved_numbers(bodies[message]))
+    for message in carried(bodies, [name for name in bodies if name.startswith("Stored")]):
+        for kind, name, number in field.findall(bodies[message]):
+            yield f"stored {message}.{name} {kind}= {number}"
+
+
+def proto_files(source: Path) -> str:
+    texts = (file.read_text() for file in sorted(source.glob("proto/*.proto")))
+    return "".join(text for text in texts if "package whale.proto;" in text)
 
 
 def symbols(library: str) -> Iterator[str]:
@@ -275,8 +299,8 @@ def client_libraries(source: Path) -> Iterator[str]:
     client = source / "client"
     for header in (client / "include/whale").glob("whale*.h"):
         yield from c_declarations(header.read_text())
-    if (lock_call := client / "lock/lock_call.h").exists():
-        yield from module_tables((client / "c/calls.h").read_text() + lock_call.read_text())
+    yield from module_tables((client / "c/calls.h").read_text()
+                             + (client / "lock/lock_call.h").read_text())
     package = client / "python/whale"
     public = re.findall(r'"(\w+)"', (package / "__init__.py").read_text()
                         .split("__all__")[1])
@@ -288,48 +312,42 @@ def client_libraries(source: Path) -> Iterator[str]:
 
 
 def collect(whale: str, source: Path, library: Optional[str]) -> set[str]:
-    facts = set(command_line(whale))
-    facts.update(grpc(source / "proto" / "control.proto"))
-    facts.update(grpc(source / "proto" / "setup.proto"))
-    if (source / "client" / "c").exists():
-        facts.update(client_libraries(source))
+    facts = {*command_line(whale), *protobuf(proto_files(source)), *client_libraries(source)}
     if library:
         facts.update(symbols(library))
-        if (source / "client" / "java").exists():
-            facts.update(java_signatures(java_listing(jar_of(whale))))
+        facts.update(java_signatures(java_listing(jar_of(whale))))
     port = reserve_ports()
     with tempfile.TemporaryDirectory() as work:
         with Cluster(whale, Path(work), port) as cluster:
-            if "flag whale serve --persist VALUE" in facts:
-                cluster.server_flags += ["--domain", "disk"]
+            cluster.server_flags += ["--domain", "disk"]
             cluster.start()
             cluster.wait_until_served_by(1, 2, 3)
-            facts |= set(commands(cluster, facts))
+            facts.update(commands(cluster))
             facts.update(http("coordinator", cluster.http_port(COORDINATOR)))
             for server in (1, 2, 3):
                 facts.update(http("server", cluster.http_port(server)))
-            if "flag whale redis --metrics-port VALUE" in facts:
-                cluster.start_gateway(port + 40, "--metrics-port", port + 41)
-                wait_for("the gateway's first metrics", lambda: accepts(port + 41) and any(
-                    fact.startswith("metric ") for fact in http("gateway", port + 41)))
-                facts.update(http("gateway", port + 41))
-        facts |= set(ready_file(whale, Path(work), port, facts))
+            cluster.start_gateway(port + 40, "--metrics-port", port + 41)
+            wait_for("the gateway's first metrics", lambda: accepts(port + 41) and any(
+                fact.startswith("metric ") for fact in http("gateway", port + 41)))
+            facts.update(http("gateway", port + 41))
+        facts.update(ready_file(whale, Path(work), port))
     return facts
 
 
-def released() -> set[str]:
-    return set(RELEASED.read_text().splitlines())
+def released() -> tuple[str, set[str]]:
+    """Returns the number of the last release, and its facts."""
+    first, *facts = RELEASED.read_text().splitlines()
+    return first.removeprefix("release "), set(facts)
 
 
-def record(facts: set[str]) -> None:
-    """A flag has one default: that of the newest release."""
-    flags = {f.split(" = ")[0] for f in facts if f.startswith("default ")}
-    kept = {f for f in released() if f.split(" = ")[0] not in flags}
-    RELEASED.write_text("".join(f + "\n" for f in sorted(kept | facts)))
+def record(whale: str, source: Path, library: str) -> None:
+    release = run(whale, "--version").stdout.decode().split()[1]
+    facts = interface_rules.promised(collect(whale, source, library),
+                                     interface_rules.shown_by_manual(source))
+    RELEASED.write_text("".join(line + "\n" for line in [f"release {release}", *sorted(facts)]))
 
 
 if __name__ == "__main__":
-    if len(sys.argv) not in (3, 4):
+    if len(sys.argv) != 4:
         sys.exit(__doc__)
-    record(collect(sys.argv[1], Path(sys.argv[2]),
-                   sys.argv[3] if sys.argv[3:] else None))
+    record(sys.argv[1], Path(sys.argv[2]), sys.argv[3])
