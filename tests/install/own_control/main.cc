@@ -4,7 +4,7 @@
 
 #include <iostream>
 
-#include "control.grpc.pb.h"
+#include "proto/control.grpc.pb.h"
 #include "whale/client.h"
 
 int main(int argc, char** argv) {
