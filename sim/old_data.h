@@ -64,7 +64,8 @@ inline void MakePoolOld(uint32_t version, ServerNode* server) {
 
 // An empty store stays empty. REQUIRES: all processes are down.
 inline void MakeClusterOld(uint32_t version, Cluster* cluster) {
-  WHALE_CHECK(version >= kOldestStoredVersion && version < kVersion20);
+  WHALE_CHECK(version >= kOldestStoredVersion &&
+              version < kReleaseVersions.oldest);
   WHALE_CHECK(!cluster->coordinator().running());
   for (size_t i = 0; i < cluster->server_count(); ++i)
     MakePoolOld(version, &cluster->server(i));

@@ -32,11 +32,6 @@ void LateStore::Put(std::string_view key,
         std::move(done));
 }
 
-void LateStore::Delete(std::string_view key, PutDone done) {
-  Write({.type = client::OperationType::kDelete, .key = std::string(key)},
-        std::move(done));
-}
-
 void LateStore::Pause(volume::Done done) {
   After(20 * kMillisecond, std::move(done));
 }

@@ -34,7 +34,6 @@ class LateStore final : public volume::Store {
   void Get(std::string_view key, GetDone done) override;
   void Put(std::string_view key, std::optional<uint64_t> expected_version,
            std::string_view value, PutDone done) override;
-  void Delete(std::string_view key, PutDone done) override;
   void Pause(volume::Done done) override;
   uint64_t loss_mark() const override;
 

@@ -184,6 +184,9 @@ static void OperationsHaveTheirOwnTimeouts(whale_client *client) {
   put.size = offsetof(whale_mutation, timeout_ms);
   CHECK(whale_write(client, &put, NULL) == WHALE_INVALID_ARGUMENT);
   CHECK_SAYS("compile it again");
+  batch.size = offsetof(whale_batch, timeout_ms);
+  CHECK(whale_commit(client, &batch, NULL) == WHALE_INVALID_ARGUMENT);
+  CHECK_SAYS("compile it again");
 
   whale_transaction *transaction = whale_transaction_begin(client);
   whale_transaction_set_timeout(transaction, -1);
