@@ -1,6 +1,4 @@
 // The version in a batch's condition that asks only whether the key exists.
-//
-// Servers know it from cluster version 13 on. Before that, it never holds.
 #ifndef WHALE_COMMON_ANY_VERSION_H_
 #define WHALE_COMMON_ANY_VERSION_H_
 

@@ -50,8 +50,6 @@ class ClusterClock {
   // machine's clock. `servers_ms`: the time of the running servers, or 0.
   void OnTold(uint64_t told_ms, int64_t now_ns, uint64_t servers_ms = 0,
               const ClockBounds& bounds = {});
-  // How often bounds have made it jump.
-  uint32_t jumps() const { return jumps_; }
 
   // Keys expire by this clock from now on, so it must not jump any more.
   void Use() { is_in_use_ = is_set(); }
@@ -85,7 +83,6 @@ class ClusterClock {
   int64_t ahead_ns_ = 0;  // of the machine's clock, at `corrected_at_ns_`
   int64_t slew_ns_ = 0;   // is added gradually from then on
   int64_t told_ahead_ns_ = 0;
-  uint32_t jumps_ = 0;
   bool is_in_use_ = false;
   int64_t corrected_at_ns_ = INT64_MIN;
 };

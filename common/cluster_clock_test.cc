@@ -51,7 +51,7 @@ TEST(ClusterClockTest, ExpiryInUnixTimeMakesUpForAJumpOfTheShardsClock) {
     EXPECT_EQ(ExpiryAsUnixMs(hours * kHourMs + 700, hours * kHourMs, kNow),
               kNow + 700);
   }
-  // The reply was late, or came from an earlier release.
+  // The reply was late, or has no time.
   EXPECT_EQ(ExpiryAsUnixMs(10 * kHourMs, 10 * kHourMs - 300, kNow), kNow);
   EXPECT_EQ(ExpiryAsUnixMs(10 * kHourMs, 0, kNow), kNow);
 }
@@ -82,7 +82,6 @@ TEST(ClusterClockTest, LateLowerBoundDoesNotSetItBack) {
   clock.OnTold(kHourMs, 0, 0, {.must_not_gain = true, .min_ms = 9000});
   clock.OnTold(kHourMs, 1000 * kMs, 0, {.min_ms = 9100});
   EXPECT_EQ(clock.NowMs(1000 * kMs), 10'000u);
-  EXPECT_EQ(clock.jumps(), 1u);
 }
 
 }  // namespace

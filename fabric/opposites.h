@@ -24,7 +24,7 @@ class Opposites {
   // The peer posts on `in`, and this end on `out`. Acknowledgements may then
   // wait for the next FlushMessages, Poll or Wait. Does nothing unless both are
   // open, trusted and named.
-  // REQUIRES: both lead to one process, which has cluster version 18.
+  // REQUIRES: both lead to one process.
   virtual void Pair(ConnectionId in, ConnectionId out) = 0;
 };
 

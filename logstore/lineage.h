@@ -28,7 +28,7 @@ struct EpochId {
   bool operator==(const EpochId&) const = default;
 };
 
-// The oldest first. Empty below version 15.
+// The oldest first. Empty in a log whose epochs all began below version 15.
 using Lineage = std::vector<EpochId>;
 
 inline constexpr size_t kMaxLineageEntries = 32;

@@ -1,5 +1,5 @@
-// Filters of log reads, and the gaps that they leave in replies; from cluster
-// version 15 on (docs/internals/requests.md, section 18).
+// Filters of log reads, and the gaps that they leave in replies
+// (docs/internals/requests.md, section 18).
 //
 // A filter is a list of key prefixes, each after one byte with its length. It
 // is only a hint: a reply may have any other record, too.

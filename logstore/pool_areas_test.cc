@@ -6,7 +6,6 @@
 #include <string>
 
 #include "common/prng.h"
-#include "common/version.h"
 #include "logstore/pool.h"
 #include "logstore/pool_layout.h"
 #include "logstore/test_memory.h"
@@ -21,11 +20,10 @@ constexpr ShardId kParent(0);
 constexpr ShardId kChild(5);
 constexpr ShardCounts kSplit = {.first = 2, .named = 6, .routed = 6, .kept = 5};
 
-// A pool of version 12 whose slots have old bytes.
+// A pool whose slots have old bytes.
 struct UsedPool : TestPool {
   explicit UsedPool(const Geometry& geometry = SmallGeometry(kSegmentBytes))
       : TestPool(geometry) {
-    pool->RaiseVersion(kVersion12);
     const uint64_t bytes = geometry.segment_slots * geometry.segment_bytes;
     std::memset(pool->SlotBase(0), 0x5a, bytes);
     memory.Persist(pool->SlotBase(0), bytes);
@@ -95,8 +93,6 @@ TEST(PoolAreas, PowerLossLeavesABlankAreaOrNone) {
 }
 
 TEST(PoolAreas, RefusalsNameTheirCause) {
-  EXPECT_THAT(WhyNoArea(*TestPool(SmallGeometry(kSegmentBytes)).pool, 2),
-              HasSubstr("whale admin raise-version"));
   EXPECT_THAT(WhyNoArea(*UsedPool(SmallGeometry()).pool, 2),
               HasSubstr("--ring-slots"));
   EXPECT_THAT(WhyNoArea(*UsedPool().pool, 256), HasSubstr("at most 256"));
@@ -114,15 +110,6 @@ TEST(PoolAreas, WorkerTakesOnlyItsOwnShards) {
   test.Reopen();
   EXPECT_EQ(test.pool->quota(ShardId(1)), 6u);
   EXPECT_EQ(test.pool->quota(kChild), 1u);
-}
-
-TEST(PoolAreas, PreviousReleaseRefusesThePool) {
-  UsedPool test;
-  test.pool->AddArea(kChild, kParent);
-  SetSpokenVersions(kOnlyVersion11);
-  const absl::Status status = Pool::Open(test.memory.mapping()).status();
-  SetSpokenVersions(kReleaseVersions);
-  EXPECT_TRUE(absl::IsFailedPrecondition(status)) << status;
 }
 
 TEST(PoolAreas, SlotOfAShardWithoutAreaIsCorruption) {
@@ -165,7 +152,7 @@ TEST(PoolShardCounts, DecideThePlacementAndOutlastOtherChanges) {
 TEST(PoolShardCounts, ThatMakeNoSenseAreCorruption) {
   UsedPool test;
   SuperblockPage page;
-  FillSuperblock(test.pool->geometry(), kVersion12, 99, &page,
+  FillSuperblock(test.pool->geometry(), test.pool->version(), 99, &page,
                  ShardCounts{.first = 2, .named = 9, .routed = 2, .kept = 2});
   std::memcpy(test.memory.base(), &page, sizeof(page));
   EXPECT_TRUE(absl::IsDataLoss(Pool::Open(test.memory.mapping()).status()));

@@ -79,7 +79,6 @@ class GrowingPool {
 
 TEST(PoolGrowth, SlotsKeepAddressAndShardPast512Slots) {
   GrowingPool test(SmallGeometry(4096, 11, 3), 1100);
-  test.pool->RaiseVersion(kVersion12);
   for (const uint32_t slots : {12u, 500u, 523u, 526u, 1100u}) {
     test.Use();
     const auto segments = test.Segments();
@@ -105,7 +104,6 @@ TEST(PoolGrowth, PowerLossAtEveryFenceKeepsTheData) {
   for (uint64_t seed = 0; seed < 64; ++seed) {
     GrowingPool test(geometry, 19);
     Prng prng(seed);
-    test.pool->RaiseVersion(kVersion12);
     auto fences = static_cast<int>(seed);
     for (const uint32_t slots : {13u, 19u}) {
       test.Use();
@@ -141,7 +139,6 @@ TEST(PoolGrowth, PowerLossAtEveryFenceKeepsTheData) {
 
 TEST(PoolGrowth, CorruptWordOfAnAddedSlotIsRepaired) {
   GrowingPool test(SmallGeometry(), 12);
-  test.pool->RaiseVersion(kVersion12);
   ASSERT_TRUE(test.pool->Grow(12).ok());
   test.Use();
   const auto segments = test.Segments();
@@ -155,9 +152,10 @@ TEST(PoolGrowth, CorruptWordOfAnAddedSlotIsRepaired) {
 
 TEST(PoolGrowth, RefusalsChangeNothing) {
   GrowingPool test(SmallGeometry(), 20);
+  test.pool = ReopenAsOld(*test.pool, 11);
   EXPECT_THAT(std::string(test.pool->Grow(12).message()),
-              ::testing::HasSubstr("whale admin raise-version"));
-  test.pool->RaiseVersion(kVersion12);
+              ::testing::HasSubstr("join the cluster first"));
+  test.pool->FollowCluster({.version = kReleaseVersions.oldest});
   ASSERT_TRUE(test.pool->Grow(12).ok());
   // With 13 slots, the new tables would overwrite the present ones.
   for (const uint32_t slots : {0u, 11u, 12u, 13u, 21u, UINT32_MAX}) {

@@ -279,8 +279,8 @@ void FillSuperblock(const Geometry& geometry, uint32_t version,
     page->routed_shards = counts->routed;
     page->kept_shards = counts->kept;
   }
-  if (version >= kVersion13) page->loss_mark = loss_mark;
-  if (version >= kVersion16) page->replicas = replicas;
+  page->loss_mark = loss_mark;
+  page->replicas = replicas;
   page->checksum = PageChecksum(page);
 }
 
@@ -312,7 +312,7 @@ absl::StatusOr<Superblock> ReadSuperblock(std::span<const std::byte> memory) {
         "neither copy of the superblock is whole: this is no pool, or it is "
         "damaged" WHALE_REFILL_ADVICE);
   }
-  if (!SpokenVersions().Has(best->version)) {
+  if (!IsReadableVersion(best->version)) {
     return absl::FailedPreconditionError(
         WhyUnreadable("the pool", best->version));
   }

@@ -242,15 +242,54 @@ TEST(PoolTest, OpenSaysWhatIsWrong) {
 TEST(PoolTest, RaisedVersionIsKeptAndOldProgramsRefuseThePool) {
   TestPool test;
   EXPECT_EQ(test.pool->version(), kReleaseVersions.oldest);
-  test.pool->RaiseVersion(kVersion12);
-  SetSpokenVersions(kOnlyVersion11);
+  test.pool->FollowCluster({.version = kVersion21});
+  SetSpokenVersions(kOnlyVersion20);
   const auto status = Pool::Open(test.memory.mapping()).status();
   SetSpokenVersions(kReleaseVersions);
   EXPECT_EQ(status.code(), absl::StatusCode::kFailedPrecondition);
   EXPECT_THAT(std::string(status.message()),
               HasSubstr("use a newer release of whale"));
   test.Reopen();
-  EXPECT_EQ(test.pool->version(), kVersion12);
+  EXPECT_EQ(test.pool->version(), kVersion21);
+}
+
+TEST(PoolTest, OldPoolOpensWithoutAChange) {
+  for (uint32_t version = kOldestStoredVersion; version < kVersion20;
+       ++version) {
+    TestPool test;
+    test.pool = ReopenAsOld(*test.pool, version);
+    const std::byte* const base = test.memory.base();
+    const std::vector before(base, base + test.pool->mapping().length_bytes);
+    test.Reopen();
+    EXPECT_EQ(test.pool->version(), version);
+    EXPECT_EQ(std::memcmp(base, before.data(), before.size()), 0);
+  }
+}
+
+TEST(PoolTest, OldPoolGetsVersionMarkAndReplicasAtOnce) {
+  std::set<std::vector<uint64_t>> found;
+  for (uint64_t seed = 0; seed < 30; ++seed) {
+    TestPool test;
+    test.pool = ReopenAsOld(*test.pool, 12);
+    test.memory.LosePowerAfter(static_cast<int>(seed % 3));
+    test.pool->FollowCluster({.version = 20, .loss_mark = 7, .replicas = 3});
+    Prng prng(seed);
+    test.memory.Crash(prng);
+    test.Reopen();
+    found.insert(
+        {test.pool->version(), test.pool->loss_mark(), test.pool->replicas()});
+  }
+  EXPECT_EQ(found, (std::set<std::vector<uint64_t>>{{12, 0, 0}, {20, 7, 3}}));
+}
+
+TEST(PoolTest, OnlyTheNumberOfReplicasGoesDown) {
+  TestPool test;
+  test.pool->FollowCluster({.version = 21, .loss_mark = 7, .replicas = 3});
+  test.pool->FollowCluster({.version = 20, .loss_mark = 6, .replicas = 2});
+  test.Reopen();
+  EXPECT_EQ(test.pool->version(), 21U);
+  EXPECT_EQ(test.pool->loss_mark(), 7U);
+  EXPECT_EQ(test.pool->replicas(), 2U);
 }
 
 TEST(PoolTest, OtherVersionIsRefusedByName) {

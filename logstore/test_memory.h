@@ -17,6 +17,7 @@
 
 #include "common/prng.h"
 #include "logstore/pool.h"
+#include "logstore/pool_layout.h"
 #include "pmem/domain.h"
 
 namespace whale::logstore {
@@ -117,6 +118,18 @@ inline Geometry SmallGeometry(uint64_t segment_bytes = 4096,
   geometry.segment_slots = segment_slots;
   geometry.ring_slots = 4;
   return geometry;
+}
+
+// Makes the superblock that of a pool of an old `version`, and opens the pool.
+// REQUIRES: `pool` has no loss mark and no number of replicas.
+inline std::unique_ptr<Pool> ReopenAsOld(const Pool& pool, uint32_t version) {
+  SuperblockPage page;
+  FillSuperblock(pool.geometry(), version, /*generation=*/1, &page);
+  std::byte* const base = pool.mapping().base;
+  std::memcpy(base, &page, sizeof(page));
+  std::memcpy(base + kPageBytes, &page, sizeof(page));
+  pool.domain().Persist(base, 2 * kPageBytes);
+  return *Pool::Open(pool.mapping());
 }
 
 // A formatted pool in such memory.

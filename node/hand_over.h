@@ -26,7 +26,7 @@ class HandOver {
   enum class State : uint8_t {
     kWaiting,
     kDone,
-    kNotOffered,  // no coordinator has directed this server, or an old one
+    kNotOffered,  // no coordinator has directed this server
     kNoReply,
     kTookTooLong,
   };
@@ -55,7 +55,7 @@ class HandOver {
   static std::string_view WhyNotDone(State state) {
     switch (state) {
       case State::kNotOffered:
-        return "no coordinator that can hand shards over directs this server";
+        return "no coordinator directs this server";
       case State::kNoReply:
         return "the coordinator does not reply";
       case State::kTookTooLong:

@@ -1,5 +1,5 @@
 // The value of a kBatch request: conditions, puts and deletes of one shard,
-// which take effect together or not at all (cluster version 12).
+// which take effect together or not at all.
 //
 // Each entry is a BatchEntry, then its key, then its value. A key is written at
 // most once. A batch without writes has request number 0 and needs no session.

@@ -1,5 +1,4 @@
-// The requests about some elements of a hash or set, from cluster version 17
-// on.
+// The requests about some elements of a hash or set.
 //
 //   the value of a kEdit:    the type; then for each edit: Edit, count, and so
 //                            many names, each with a value if HasValues

@@ -1,8 +1,7 @@
 // The mark of a conditional request that repeats no lost one.
 //
 // If it loses, others' edits wait only briefly (primary/edit_holds.h). Retries
-// have no mark, so that clients before 0.18.0 keep their long holds. Servers
-// before 0.18.0 ignore it.
+// have no mark.
 #ifndef WHALE_PROTO_FIRST_TRY_H_
 #define WHALE_PROTO_FIRST_TRY_H_
 

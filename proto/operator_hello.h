@@ -7,7 +7,7 @@
 
 namespace whale::wire {
 
-// In Hello::features of a client. Older servers ignore it.
+// In Hello::features of a client.
 inline constexpr uint32_t kIsOperator = 256;
 
 }  // namespace whale::wire

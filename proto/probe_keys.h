@@ -1,8 +1,7 @@
 // The keys that gateways get, each second, to learn whether a shard serves.
 //
 // Such a get is linearizable like any other. But no client waits for it, so
-// servers renew no peer leases for the next one. The key marks it, and not a
-// flag, because gateways of earlier releases use the same keys.
+// servers renew no peer leases for the next one. The key marks such a get.
 #ifndef WHALE_PROTO_PROBE_KEYS_H_
 #define WHALE_PROTO_PROBE_KEYS_H_
 

@@ -6,9 +6,6 @@
 // has the count gained more than the time since the put, plus the 2 % by which
 // it approaches the server's clock. Any replica can therefore lead with it.
 //
-// Epochs below cluster version 17 go by ClockLead. The count runs beside it, so
-// that the first later epoch has it.
-//
 // Thread-safety: none. Durability: none; a restarted replica has no count.
 #ifndef WHALE_REPLICA_SHARD_CLOCK_H_
 #define WHALE_REPLICA_SHARD_CLOCK_H_
@@ -17,7 +14,6 @@
 
 #include "logstore/log.h"
 #include "logstore/record.h"
-#include "replica/clock_lead.h"
 #include "replica/shard_time.h"
 
 namespace whale::replica {
@@ -44,9 +40,7 @@ class ShardClock {
   explicit ShardClock(const ShardTime* time) : time_(time) {}
 
   // The replica becomes a member of an epoch, and does not lead yet.
-  void BeginEpoch(uint32_t cluster_version);
-  // False below cluster version 17.
-  bool is_shared() const { return is_shared_; }
+  void BeginEpoch() { leads_ = false; }
   // Returns true if the replica has a count.
   bool runs() const { return count_ns_ != 0; }
 
@@ -62,8 +56,8 @@ class ShardClock {
   // has passed on the server's clock counts.
   void Lead(Moment now);
   // Members call it regularly, and the primary before a write with a TTL, so
-  // that no correction is saved up. `jumps`: of the server's clock.
-  void Turn(Moment now, uint32_t jumps);
+  // that no correction is saved up.
+  void Turn(Moment now);
 
   // What the primary's clock shows; elsewhere an estimate of that. 0 until the
   // server's clock is set.
@@ -71,11 +65,7 @@ class ShardClock {
   // Keys that expire up to this time have had their TTL.
   uint64_t MinMs(Moment now) const;
   // The lag for a time record of `time_ms`; see ShardTime::Stamp.
-  uint64_t LagMs(uint64_t time_ms, Moment now) const;
-  // Returns true if the primary must order time records although no key is due.
-  bool NeedsRecords(Moment now) const {
-    return !is_shared_ && lead_.NeedsRecords(now.server_ms);
-  }
+  static uint64_t LagMs(uint64_t time_ms, Moment now);
 
  private:
   void Set(uint64_t time_ms, Moment now);
@@ -84,11 +74,9 @@ class ShardClock {
   uint64_t ByServerMs(Moment now) const;
 
   const ShardTime* const time_;
-  bool is_shared_ = false;
   bool leads_ = false;
   int64_t count_ns_ = 0;
   int64_t counted_at_ns_ = 0;  // on the machine's clock
-  ClockLead lead_;
 };
 
 }  // namespace whale::replica

@@ -3,7 +3,6 @@
 #include <gtest/gtest.h>
 
 #include "common/prng.h"
-#include "common/version.h"
 
 namespace whale::replica::shard_clock_test {
 namespace {
@@ -12,12 +11,10 @@ constexpr uint64_t kStartMs = 1'000'000'000;
 
 class ShardClockTest : public testing::Test {
  protected:
-  ShardClockTest() { clock_.BeginEpoch(kVersion17); }
-
   void Pass(uint64_t ms) {
     now_.machine_ns += static_cast<int64_t>(ms) * 1'000'000;
     now_.server_ms += ms;
-    clock_.Turn(now_, 0);
+    clock_.Turn(now_);
   }
 
   ShardTime time_;
@@ -45,7 +42,7 @@ TEST_F(ShardClockTest, WithoutACountTheOutageCountsAndTheLagStays) {
   Pass(10'000);
   clock_.Lead(now_);
   EXPECT_EQ(clock_.NowMs(now_), kStartMs + 5000);
-  EXPECT_EQ(clock_.LagMs(kStartMs + 5000, now_), 5000U);
+  EXPECT_EQ(ShardClock::LagMs(kStartMs + 5000, now_), 5000U);
 }
 
 TEST_F(ShardClockTest, OutageCountsIfTheTimeIsToldAfterTheEpochHasBegun) {
@@ -54,14 +51,6 @@ TEST_F(ShardClockTest, OutageCountsIfTheTimeIsToldAfterTheEpochHasBegun) {
   EXPECT_FALSE(clock_.runs());
   Pass(20'000);
   EXPECT_EQ(clock_.NowMs(now_), now_.server_ms);
-}
-
-TEST_F(ShardClockTest, BackupOfAnEarlierVersionTakesALeadInTheSameTurn) {
-  clock_.BeginEpoch(kVersion16);
-  time_.Learn(Lsn(64), kStartMs + 31'000);
-  clock_.SetByLog({now_.machine_ns + 1, now_.server_ms});
-  clock_.Turn(now_, 0);
-  EXPECT_EQ(clock_.NowMs(now_), kStartMs + 31'000);
 }
 
 TEST_F(ShardClockTest, BackupTrustsItsServerOnlyNearItsCount) {
@@ -73,17 +62,6 @@ TEST_F(ShardClockTest, BackupTrustsItsServerOnlyNearItsCount) {
   Pass(11'000);
   clock_.SetByLog(now_);
   EXPECT_EQ(clock_.NowMs(now_), kStartMs);
-}
-
-TEST_F(ShardClockTest, CountOfAnEarlierVersionLeadsTheFirstEpochOfVersion17) {
-  clock_.BeginEpoch(kVersion16);
-  time_.Learn(Lsn(64), kStartMs - 11'000);
-  clock_.SetByLog(now_);
-  EXPECT_EQ(clock_.NowMs(now_), kStartMs);
-  EXPECT_EQ(clock_.LagMs(kStartMs - 11'000, now_), 0U);
-  clock_.BeginEpoch(kVersion17);
-  clock_.Lead(now_);
-  EXPECT_EQ(clock_.NowMs(now_), kStartMs - 11'000);
 }
 
 }  // namespace

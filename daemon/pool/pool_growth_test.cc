@@ -12,6 +12,7 @@
 #include "daemon/host/host.h"
 #include "daemon/host/memory_room.h"
 #include "daemon/pool/server_pool.h"
+#include "logstore/test_memory.h"
 #include "tests/support/pool_directory.h"
 
 namespace whale::daemon::pool_growth_test {
@@ -76,7 +77,6 @@ TEST_F(GrowPoolTest, PoolsOfAllDomainsGrowTwice) {
        {std::pair(PoolDirectory(), "shm"), std::pair(PoolDirectory(), "pmem"),
         std::pair(std::string("/var/tmp"), "disk")}) {
     ASSERT_NO_FATAL_FAILURE(Make(parent, domain));
-    opened_.pool->RaiseVersion(kVersion12);
     for (const uint32_t slots : {9u, 11u, 11u}) {
       Give((slots * 8 + 2) * kMiB);
       ASSERT_NO_FATAL_FAILURE(Restart());
@@ -88,7 +88,6 @@ TEST_F(GrowPoolTest, PoolsOfAllDomainsGrowTwice) {
 
 TEST_F(GrowPoolTest, DefaultAndSmallerSizesAndAnIntervalChangeNothing) {
   ASSERT_NO_FATAL_FAILURE(Make(PoolDirectory(), "shm"));
-  opened_.pool->RaiseVersion(kVersion12);
   options_.pool_bytes = 200 * kMiB;
   ASSERT_NO_FATAL_FAILURE(Restart());
   ExpectSlots(8);
@@ -100,7 +99,6 @@ TEST_F(GrowPoolTest, DefaultAndSmallerSizesAndAnIntervalChangeNothing) {
 
 TEST_F(GrowPoolTest, StartCompletesAGrowthThatEndedAfterTheFile) {
   ASSERT_NO_FATAL_FAILURE(Make(PoolDirectory(), "shm"));
-  opened_.pool->RaiseVersion(kVersion12);
   ASSERT_TRUE(opened_.file->Grow(82 * kMiB, {}).ok());
   ASSERT_NO_FATAL_FAILURE(Restart());
   ExpectSlots(10);
@@ -109,10 +107,11 @@ TEST_F(GrowPoolTest, StartCompletesAGrowthThatEndedAfterTheFile) {
 TEST_F(GrowPoolTest, WarningsNameTheCureAndThePoolStays) {
   ASSERT_NO_FATAL_FAILURE(Make("/var/tmp", "shm"));
   const uint64_t length = opened_.file->length();
+  opened_.pool = logstore::ReopenAsOld(*opened_.pool, 11);
   EXPECT_THAT(WarningFor(100 * kMiB),
               AllOf(HasSubstr("--pool-bytes 100MiB is ignored"),
-                    HasSubstr("whale admin raise-version")));
-  opened_.pool->RaiseVersion(kVersion12);
+                    HasSubstr("restart it once more")));
+  opened_.pool->FollowCluster({.version = kReleaseVersions.oldest});
   EXPECT_THAT(WarningFor(2048 * kGiB), HasSubstr("at most 1 TiB"));
   // No pool is too large for some disks.
   if (SpaceAt(directory_)->available_bytes < 512 * kGiB) {
@@ -127,7 +126,6 @@ TEST_F(GrowPoolTest, WarningsNameTheCureAndThePoolStays) {
 TEST_F(GrowPoolTest, PoolsThatWouldNotFitIntoMemoryStay) {
   if (!PoolsFitInMemory()) GTEST_SKIP() << kSmallSharedMemory;
   ASSERT_NO_FATAL_FAILURE(Make(PoolDirectory(), "shm"));
-  opened_.pool->RaiseVersion(kVersion12);
   EXPECT_EQ(WhyPoolsCannotGrow(directory_, 100 * kMiB), "");
   // Some machines have memory for any pool.
   if (FindMemoryRoom().value_or(MemoryRoom{.bytes = UINT64_MAX}).bytes <

@@ -35,7 +35,7 @@ namespace {
 // A shard needs the segment it appends to and those granted ahead of it.
 // Three for writing, one for the cleaner, and as many to clean.
 constexpr uint32_t kLeastSegmentsPerShard = 8;
-// The first release accepted a pool of so few, so its size is not refused.
+// Old settings may ask for a pool of so few, so that size is not refused.
 constexpr uint32_t kFormerMinSegmentsPerShard = 4;
 
 void FillRandom(void* to, size_t bytes) {

@@ -122,12 +122,6 @@ absl::Status KeepWorkers(const std::string& dir, uint32_t workers) {
                    workers, "; give that number, or another --dir"));
 }
 
-void ForgetUnusedWorkers(const std::string& dir) {
-  std::error_code ignored;  // making the pool reports a directory's faults
-  if (!IsMadeForWorkers(dir))
-    std::filesystem::remove(WorkersPath(dir), ignored);
-}
-
 absl::StatusOr<ServerOptions> OptionsOfWorker(
     const ServerOptions& host, uint32_t workers, uint32_t worker,
     const std::vector<int>& processors) {

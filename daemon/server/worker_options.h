@@ -31,11 +31,6 @@ absl::StatusOr<uint32_t> WorkersToRun(const std::string& dir, uint32_t wanted);
 // was made for another number), kDataLoss, those of ReplaceFile.
 absl::Status KeepWorkers(const std::string& dir, uint32_t workers);
 
-// Removes the number that a refused start has left. Earlier releases would let
-// it outrank the pool of a single server. REQUIRES: the caller has locked
-// `dir`.
-void ForgetUnusedWorkers(const std::string& dir);
-
 // Returns the options of worker `worker` (from 1) of `workers`, made from those
 // of its host: it has its own id, directory, processor and port, and serves
 // HTTP on a socket in its directory. `processors`: that the host's servers may

@@ -3,8 +3,8 @@
    Four pools hold a shard with `min_replicas` 2. A log is a set of writes. The coordinator
    sees any of the pools at any time. A change has two survivors, or one that has kept
    running and refills another pool. One copy is made of all pools and of the store, and
-   parts of it are put back. So an epoch's number may be used twice. The cluster begins in
-   version 14, whose epochs have no ids.
+   parts of it are put back. So an epoch's number may be used twice. The first epochs may
+   have no ids, as in pools that were written below version 15.
 
    1. The members of a configuration have equal logs.
    2. A pool gives up an acknowledged write only if an operator has rejected its branch.

@@ -315,7 +315,7 @@ active proctype Backup() {
   do
   :: atomic { committed_before = committed; landed_before = landed };
      atomic { take(CELL) };
-#ifndef CLAIMS_NOT_READ /* as a backup of 0.19.0 */
+#ifndef CLAIMS_NOT_READ
      atomic { take(CLAIM) };
 #endif
      atomic {

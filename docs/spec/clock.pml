@@ -12,8 +12,9 @@
    Bounds: N, TICKS, CHANGES, RESTARTS, PAUSES. SET_BACK: the cluster has
    started with a clock that is behind the log. AHEAD: the coordinator's clock
    has jumped forward. LEARNERS and SPLIT add those, and PLAIN a put without a
-   TTL, which follows no time record and sets no clock. VERSION_16 is the rule of
-   earlier cluster versions, which holds only without PAUSES and OUTAGE.
+   TTL, which follows no time record and sets no clock. TOGETHER: the
+   coordinator keeps the servers' clocks together while they catch up
+   (MemberClocks), so the TTL also lasts if all members were down at once.
    Every other #ifdef is a rule broken on purpose. */
 #ifndef N
 #define N 2
@@ -100,9 +101,6 @@ inline find_lacking() {
 
 inline learn(r) {
   if
-#ifdef VERSION_16
-  :: true -> count[r] = MAXIMUM(count[r], ordered[known[r]]); runs[r] = 1
-#else
   /* A record of an earlier epoch may be days old. */
   :: known[r] != plain_at && (runs[r] || known[r] >= start) ->
      if
@@ -115,7 +113,6 @@ inline learn(r) {
      :: else -> count[r] = ordered[known[r]]; runs[r] = 1
      fi
   :: else
-#endif
   fi;
   known[r]++
 }
@@ -134,7 +131,7 @@ inline tick(fast, stopped, deaf) {
        server[i] = server[i] + 1 + gain;
 #if defined(CORRECTIONS_ADD)
        gain = gain + (fast && count[i] + 1 + gain < server[i]);
-#elif !defined(VERSION_16)
+#else
        gain = fast && count[i] + 1 < server[i];
 #endif
        count[i] = (count[i] > 0 -> count[i] + 1 + gain : 0)
@@ -145,21 +142,7 @@ inline tick(fast, stopped, deaf) {
   allowed = (allowed == NONE -> NONE : allowed + 1 + fast);
   /* Time is lost only while a record is late, or a clock stands still. */
   find_lacking();
-  due = (due > 0 && !lacking && stopped == NONE -> due + 1 : due);
-#if defined(VERSION_16) && defined(SET_BACK) && !defined(LEAD_NOT_RECORDED)
-  if
-  :: primary != NONE ->
-     append(count[primary]);
-     EACH(i) {
-       do
-       :: known[i] < length -> learn(i)
-       :: else -> break
-       od
-     }
-  :: else
-  fi;
-#endif
-  skip
+  due = (due > 0 && !lacking && stopped == NONE -> due + 1 : due)
 }
 
 inline take_clock(p) {
@@ -171,11 +154,6 @@ inline take_clock(p) {
      allowed = (clocks_may_lag -> NONE : allowed)
   :: else
   fi;
-#ifdef VERSION_16
-  EACH(i) {
-    count[i] = MAXIMUM(MAXIMUM(count[i], server[i]), ordered[known[i] - 1])
-  }
-#else
 #ifndef NO_ADVANCE
   EACH(i) {
     if
@@ -198,7 +176,6 @@ inline take_clock(p) {
 #endif
   count[p] = MAXIMUM(count[p], ORDERED);
   append(count[p]);
-#endif
   runs[p] = 1
 }
 
@@ -226,11 +203,7 @@ inline begin_epoch(p) {
   fi
 }
 
-#if defined(VERSION_16) && !defined(OUTAGE)
-#define TIME_PASSES (ticks < TICKS && primary != NONE)
-#else
 #define TIME_PASSES (ticks < TICKS)
-#endif
 
 proctype Replica(byte r) {
   do
@@ -252,7 +225,7 @@ proctype Replica(byte r) {
        clocks_may_lag = 1;
        tick(0, r, NONE)
      }
-#if defined(AHEAD) && (!defined(VERSION_16) || defined(CLOCKS_APART))
+#if defined(AHEAD) && (!defined(TOGETHER) || defined(CLOCKS_APART))
   :: d_step { TIME_PASSES && !was_fast -> was_fast = 1; tick(1, NONE, r) }
 #endif
 #ifdef LEARNERS
@@ -328,9 +301,7 @@ proctype Shard() {
      }
 #endif
   :: IS_SERVING && count[primary] > allowed -> assert(false) /* ends early */
-#ifndef VERSION_16
   :: IS_SERVING && count[primary] < due -> assert(false) /* ends too late */
-#endif
   od
 }
 
@@ -353,7 +324,9 @@ init {
     }
 #ifdef AHEAD
     told = 30;
+#ifndef TOGETHER
     clocks_may_lag = 1;
+#endif
 #endif
     run Shard()
   }

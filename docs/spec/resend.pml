@@ -15,7 +15,7 @@
    record raises or lowers the by-value limit. The primary follows those of its own
    epoch, and the predecessor must choose the same route for each record.
 
-   RAISE_IGNORED has a predecessor that knows no marks, as before version 19.
+   RAISE_IGNORED has a predecessor that ignores all marks.
    LOWER_IGNORED has one that misses the marks which lower the limit.
    OLD_MARK_COUNTS has one that follows the marks of an earlier epoch.
    PIECES_IGNORE_MARKS cuts what the policy alone would leave to the chain.

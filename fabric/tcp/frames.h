@@ -33,10 +33,8 @@ enum class FrameKind : uint8_t {
   kRefused = 13,  // for lack of rights; the connection ends
   // A request with a payload, to a peer that has accepted a sender.
   kAppend = 14,
-  // A kDone for the opposite connection, whose name is in `key`. From cluster
-  // version 18.
+  // A kDone for the opposite connection, whose name is in `key`.
   kRider = 15,
-  // 7 and 12 are reserved: older releases read them as a compare-and-swap.
 };
 
 // The peer waits for an answer to this request.

@@ -7,6 +7,7 @@
 
 #include "fabric/verbs/device.h"
 #include "fabric/verbs/flush_choice.h"
+#include "fabric/verbs/partition.h"
 #include "fabric/verbs/setup_message.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -137,8 +138,13 @@ TEST(Partitions, FullMembershipsComeFirstAndUnusedEntriesNever) {
             "0x0005 (limited)");
 }
 
-// Releases before the fields for GRH and P_Key read these bytes.
-TEST(SetupMessage, NewFieldsLieWhereOlderReleasesLookAway) {
+TEST(MatchPartition, PeerWithoutATableIsMetAtIndexZero) {
+  const verbs::Partition first{.index = 0, .key = 0x7fff};
+  EXPECT_EQ(verbs::MatchPartition({{.index = 1, .key = 0x8002}, first}, 0),
+            first);
+}
+
+TEST(SetupMessage, FieldsLieWhereTheLastReleaseReadsThem) {
   EXPECT_EQ(verbs::SetupMessage::kVersion, 1);
   EXPECT_EQ(offsetof(verbs::SetupMessage, needs_grh), 7u);
   EXPECT_EQ(offsetof(verbs::SetupMessage, flush_capabilities), 44u);

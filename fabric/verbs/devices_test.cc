@@ -22,7 +22,6 @@
 #include "fabric/verbs/local_exchange.h"
 #include "fabric/verbs/mock/mock.h"
 #include "fabric/verbs/probe.h"
-#include "fabric/verbs/test_exchange.h"
 #include "fabric/verbs/verbs_fabric.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -39,23 +38,6 @@ constexpr Access kPool{
     .remote_read = true, .remote_write = true, .clients = ClientUse::kSource};
 constexpr unsigned kRemoteRights =
     IBV_ACCESS_REMOTE_READ | IBV_ACCESS_REMOTE_WRITE | IBV_ACCESS_REMOTE_ATOMIC;
-
-// Sends what an older release would: nothing in the fields that it lacks.
-class OlderExchange : public ForwardingExchange {
- public:
-  using ForwardingExchange::ForwardingExchange;
-  void Send(uint64_t call, std::string message) override {
-    message[7] = message[46] = message[47] = 0;
-    message[45] &= 0x7f;
-    ForwardingExchange::Send(call, std::move(message));
-  }
-  // It ignores kProbesPath.
-  bool Take(Event* event) override {
-    if (!ForwardingExchange::Take(event)) return false;
-    if (event->kind == Kind::kMessage) event->text[45] &= 0x7f;
-    return true;
-  }
-};
 
 // A fabric on a device of its own, with memory that peers may use.
 struct Host {
@@ -79,16 +61,12 @@ class MockDevices : public testing::Test {
     mock::ResetProfile();
   }
 
-  Host& Add(Profile profile, const VerbsOptions& options = {},
-            bool is_older = false) {
+  Host& Add(Profile profile, const VerbsOptions& options = {}) {
     Host& host = hosts_.emplace_back();
     profile.host = host.number = static_cast<uint8_t>(hosts_.size());
     profile.lid = host.number;
     mock::UseProfile(profile);
     auto exchange = hub_.Listen("host-" + std::to_string(host.number));
-    if (is_older) {
-      exchange = std::make_unique<OlderExchange>(std::move(exchange));
-    }
     auto fabric = CreateVerbsFabric(options, std::move(exchange));
     EXPECT_TRUE(fabric.ok()) << fabric.status();
     WHALE_CHECK(fabric.ok());
@@ -396,13 +374,6 @@ TEST_F(MockDevices, CallerFallsBackToThePartitionOfTheReply) {
   ExpectWorks(full, limited);
 }
 
-TEST_F(MockDevices, OlderPeerIsMetAtIndexZero) {
-  Host& newer = Add(WithKeys({0x7fff, 0x8002}));
-  Host& older = Add(WithKeys({0xffff}), {}, /*is_older=*/true);
-  ExpectWorks(newer, older);
-  ExpectWorks(older, newer);
-}
-
 TEST_F(MockDevices, NamedPartitionIsUsed) {
   const Profile both = WithKeys({0xffff, 0x8005});
   Host& a = Add(both, ParseVerbsOptions("pkey=0x8005").value());
@@ -603,13 +574,6 @@ TEST_F(MockDevices, ProbeEndsAlthoughTheNicRetriesForEver) {
   EXPECT_TRUE(PollUntil([&] {
     return WhyNoConnection(a, b).find("RDMA does not") != std::string::npos;
   }));
-}
-
-TEST_F(MockDevices, OlderPeerGetsNoProbe) {
-  Host& newer = Add({.drops_from_bytes = 100});
-  Host& older = Add({.drops_from_bytes = 100}, {}, /*is_older=*/true);
-  ExpectWorks(newer, older);
-  ExpectWorks(older, newer);
 }
 
 // --- Clients that leave ---

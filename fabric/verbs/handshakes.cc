@@ -195,8 +195,7 @@ absl::Status Handshakes::ConnectToPeer(Connection& c) {
   }
   c.credits = c.stream == nullptr && c.append_bytes == 0 ? c.peer.credits : 0;
   // A stream carries no messages.
-  c.awaits_probe = c.stream == nullptr && c.append_bytes == 0 &&
-                   (c.peer.flush_capabilities & SetupMessage::kProbesPath) != 0;
+  c.awaits_probe = c.stream == nullptr && c.append_bytes == 0;
   c.flush = ChooseFlush(nic_->adapter()->flush(),
                         DecodeFlushCapabilities(c.peer.flush_capabilities));
   if (c.flush.impossible) {

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "absl/algorithm/container.h"
-#include "common/version.h"
 
 namespace whale::node {
 namespace {
@@ -38,7 +37,7 @@ void HealthWatch::OnDirective(const proto::Directive& directive) {
   peers_.Unshare();
   for (const proto::ShardDirective& shard : directive.shards()) {
     // The child of a canceled split has no policy.
-    if (directive.version() < kVersion13 || !shard.has_policy()) continue;
+    if (!shard.has_policy()) continue;
     next_ns_ = 0;
     if (!shard.policy().waits_for_lease()) {
       const uint64_t lease_us = shard.policy().lease_us();

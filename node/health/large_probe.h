@@ -1,6 +1,6 @@
 // A message that fills a packet, to find paths that drop only large packets.
 //
-// It is a padded wake-up for no shard, which every release ignores. Requests
+// It is a padded wake-up for no shard, which the peer ignores. Requests
 // take effect in order, so any later completion shows that it has arrived.
 //
 // Thread-safety: as the fabric.

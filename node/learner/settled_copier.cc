@@ -4,7 +4,6 @@
 
 #include "common/crc32c.h"
 #include "common/rare_branch.h"
-#include "common/version.h"
 #include "node/base/work_cookie.h"
 #include "replica/settled_copy.h"
 
@@ -24,7 +23,7 @@ void SettledCopier::SetSource(ServerId source) {
   if (source == source_) return;
   source_ = source;
   requests_ = 0;
-  has_two_buffers_ = false;
+  has_replied_ = false;
   ask_at_ns_ = 0;
   for (Chunk& chunk : chunks_) {
     if (chunk.step == Step::kAsked) chunk = {};
@@ -37,7 +36,7 @@ std::optional<size_t> SettledCopier::BufferToAsk() const {
   if (!Has(Step::kFree)) return std::nullopt;
   const size_t buffer = chunks_[0].step == Step::kFree ? 0 : 1;
   const Chunk& other = chunks_[1 - buffer];
-  const bool may_follow = has_two_buffers_ &&
+  const bool may_follow = has_replied_ &&
                           window_.bytes() > chain::CopyWindow::kMinBytes &&
                           other.from == parts_.state->filling->at &&
                           other.next.part != wire::kCopyEnd;
@@ -67,16 +66,14 @@ void SettledCopier::Ask(size_t buffer) {
                      .since_ns = runtime.now_ns};
   // No other copy of this shard asks in this turn.
   request_ = static_cast<uint32_t>(runtime.counters.turns);
-  wire::WantSettled message{
+  const wire::WantSettled message{
       .header = {.type = wire::PeerMessageType::kWantSettled,
+                 .chunk = wire::ChunkRequest{window_.bytes(), buffer}.Encode(),
                  .shard = parts_.state->shard.value(),
                  .count = request_,
                  .epoch = epoch_.value()},
       .below = parts_.state->filling->below.value(),
       .from = chunks_[buffer].from};
-  if (runtime.options.versions.Has(kVersion14)) {
-    message.header.chunk = wire::ChunkRequest{window_.bytes(), buffer}.Encode();
-  }
   parts_.peers->SendRepeated(source_, std::as_bytes(std::span(&message, 1)));
   const uint32_t doublings = std::min(requests_++ / kFailuresPerDoubling, 4U);
   ask_at_ns_ =
@@ -89,13 +86,10 @@ int64_t SettledCopier::NextDeadlineNs() const {
   return BufferToAsk() ? ask_at_ns_ : INT64_MAX;
 }
 
-uint64_t SettledCopier::OnSettled(const wire::Settled& message,
-                                  std::optional<uint32_t> checksum) {
+uint64_t SettledCopier::OnSettled(const wire::Settled& message) {
   // An earlier request may have been for another part of the log. And the
-  // source has used the buffer again since. Earlier releases do not number
-  // answers.
-  const uint32_t request = message.header.count;
-  const bool is_late = request != request_ && request != 0;
+  // source has used the buffer again since.
+  const bool is_late = message.header.count != request_;
   const size_t buffer = chunks_[0].step == Step::kAsked ? 0 : 1;
   Chunk& chunk = chunks_[buffer];
   const uint64_t bytes = message.records.length_bytes;
@@ -105,12 +99,12 @@ uint64_t SettledCopier::OnSettled(const wire::Settled& message,
     return 0;
   }
   reply_ns_ = parts_.runtime->now_ns - chunk.since_ns;
-  has_two_buffers_ = checksum.has_value();
+  has_replied_ = true;
   ask_at_ns_ = 0;
   chunk.step = bytes == 0 ? Step::kLanded : Step::kReads;
   chunk.next = message.next;
   chunk.bytes = bytes;
-  chunk.checksum = checksum;
+  chunk.checksum = message.checksum;
   chunk.since_ns = parts_.runtime->now_ns;
   if (bytes == 0) TakeLanded();
   return bytes;
@@ -186,7 +180,6 @@ void SettledCopier::Take(size_t buffer) {
   Chunk& chunk = chunks_[buffer];
   const std::span records(parts_.landing->hole(buffer), chunk.bytes);
   const bool is_intact =
-      !chunk.checksum ||
       chunk.checksum == ExtendCrc32c(0, records.data(), records.size());
   switch (is_intact ? replica::TakeCopy(records, parts_.state)
                     : replica::CopyResult::kDamaged) {

@@ -38,9 +38,7 @@ class SettledCopier {
   bool Turn();
   int64_t NextDeadlineNs() const;
   // Returns the bytes that are being READ now; 0: the message is of no use.
-  // `checksum`: see wire::CheckedSettled.
-  uint64_t OnSettled(const wire::Settled& message,
-                     std::optional<uint32_t> checksum = std::nullopt);
+  uint64_t OnSettled(const wire::Settled& message);
   void OnCompletion(size_t buffer, const fabric::Event& event);
   void OnConnectionLost(fabric::ConnectionId connection);
 
@@ -57,7 +55,7 @@ class SettledCopier {
     wire::CopyPosition from{};
     wire::CopyPosition next{};
     uint64_t bytes = 0;
-    std::optional<uint32_t> checksum;
+    uint32_t checksum = 0;
     fabric::ConnectionId connection;
     int64_t since_ns = 0;  // in this step
   };
@@ -78,7 +76,7 @@ class SettledCopier {
 
   std::array<Chunk, 2> chunks_;
   chain::CopyWindow window_;
-  bool has_two_buffers_ = false;  // the source
+  bool has_replied_ = false;  // the source
   bool lacks_room_ = false;
   uint32_t request_ = 0;   // number of the last one
   uint32_t requests_ = 0;  // since records were last taken

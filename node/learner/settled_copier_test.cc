@@ -19,10 +19,11 @@ class SettledCopierTest : public RoleTest {
     return static_cast<uint32_t>(runtime_.counters.turns);
   }
   // The primary has no settled records.
-  static wire::Settled NoRecords(uint32_t request) {
+  static wire::Settled NoRecords(uint32_t request, uint32_t checksum = 0) {
     wire::Settled answer{};
     answer.header.count = request;
     answer.next.part = wire::kCopyEnd;
+    answer.checksum = checksum;
     return answer;
   }
 };
@@ -45,10 +46,10 @@ TEST_F(SettledCopierTest, LateAnswerToAnEarlierCopyDoesNotEndThisOne) {
 TEST_F(SettledCopierTest, ChunkWithAnotherChecksumIsAskedForAgain) {
   state_.BeginCopy(state_.log.SegmentStart(2));
   SettledCopier copier(parts_, kPrimary, kEpoch);
-  copier.OnSettled(NoRecords(Ask(&copier)), /*checksum=*/1);
+  copier.OnSettled(NoRecords(Ask(&copier), /*checksum=*/1));
   EXPECT_TRUE(state_.filling);
   runtime_.now_ns = copier.NextDeadlineNs();
-  copier.OnSettled(NoRecords(Ask(&copier)), /*checksum=*/0);
+  copier.OnSettled(NoRecords(Ask(&copier)));
   EXPECT_FALSE(state_.filling);
 }
 
