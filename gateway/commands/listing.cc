@@ -261,7 +261,8 @@ void RunKeys(Call& call) { StartSearch(call, {}, {.pattern = call[1]}); }
 void RunDbSize(Call& call) {
   WalkOnce(call, {.mode = ListMode::kCount},
            [&call, count = uint64_t{0}](const ListResult& page) mutable {
-             count += page.count->keys;
+             // A draft lists its keys, and does not count them.
+             count += page.count ? page.count->keys : page.keys.size();
              if (!page.cursor.empty()) return true;
              call.reply().Integer(static_cast<int64_t>(count));
              call.Finish();
