@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "common/status_macros.h"
-#include "common/version.h"
 #include "volume/old_pages.h"
 #include "volume/session.h"
 #include "whale/volume.h"
@@ -44,7 +43,6 @@ absl::StatusOr<std::vector<VolumeInfo>> Volume::List(
     const ClientOptions& client) {
   WHALE_ASSIGN_OR_RETURN(auto connected, Client::Connect(client));
   std::vector<VolumeInfo> volumes;
-  if (connected->cluster().version < kVersion12) return volumes;
   const auto store = std::make_shared<volume::SdkStore>(std::move(connected));
   WHALE_ASSIGN_OR_RETURN(const auto names, ListVolumeNames(&store->client()));
   for (const std::string& name : names) {

@@ -28,7 +28,6 @@ absl::StatusOr<PageDirectory> PageDirectory::Read(
     const ClientOptions& options) {
   WHALE_ASSIGN_OR_RETURN(const auto client, Client::Connect(options));
   PageDirectory directory;
-  if (!client->cluster().has_batches) return directory;
   // In this order: a page that comes later is of a record after its head.
   WHALE_RETURN_IF_ERROR(directory.ReadHeads(client.get()));
   if (directory.volumes_.empty()) return directory;

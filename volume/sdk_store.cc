@@ -57,10 +57,6 @@ void SdkStore::PutParts(std::string_view key,
   }
 }
 
-void SdkStore::Delete(std::string_view key, PutDone done) {
-  client_->DeleteAsync(key, {}, WithVersion(std::move(done)));
-}
-
 void SdkStore::List(std::string_view prefix, std::string_view cursor,
                     ListDone done) {
   client_->ListKeysAsync(

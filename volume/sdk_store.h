@@ -31,7 +31,6 @@ class SdkStore final : public Store {
            std::string_view value, PutDone done) override;
   void PutParts(std::string_view key, std::optional<uint64_t> expected_version,
                 std::span<const std::string_view> parts, PutDone done) override;
-  void Delete(std::string_view key, PutDone done) override;
   void List(std::string_view prefix, std::string_view cursor,
             ListDone done) override;
   void Pause(Done done) override;

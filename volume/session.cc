@@ -8,7 +8,6 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "common/status_macros.h"
-#include "common/version.h"
 #include "volume/patience.h"
 
 namespace whale::volume {
@@ -45,12 +44,6 @@ Session::Session(std::shared_ptr<SdkStore> store, std::string_view name,
 
 absl::Status Session::CheckCluster() {
   const ClusterInfo cluster = store_->client().cluster();
-  if (cluster.version < kVersion12) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "volumes need cluster version ", kVersion12, ", and the cluster has ",
-        cluster.version,
-        ": upgrade all its programs, then run `whale admin raise-version`"));
-  }
   if (cluster.evicts) {
     return absl::FailedPreconditionError(
         "volumes need a cluster that keeps all keys, and this one evicts when "

@@ -372,8 +372,9 @@ google::protobuf::internal::AddDescriptorsRunner::AddDescriptorsRunner(
 
 extern "C" const whale::c::Calls* whale_module_calls(
     const char* library_version) {
-  // Earlier libraries had other tables, and later ones may have longer ones.
-  const bool is_served = strverscmp(library_version, "0.15.1") >= 0 &&
+  // Earlier libraries pass shorter structs, and later ones may have longer
+  // tables.
+  const bool is_served = strverscmp(library_version, "0.20.0") >= 0 &&
                          strverscmp(library_version, WHALE_VERSION) <= 0;
   return is_served ? &whale::c::kCalls : nullptr;
 }

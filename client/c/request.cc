@@ -14,14 +14,13 @@
 namespace whale::c {
 namespace {
 
-// The sizes of the structs in their first versions. They stay when members are
-// added.
-constexpr size_t kFirstOperationSize =
-    offsetof(whale_operation, most_keys) + sizeof(whale_operation::most_keys);
-constexpr size_t kFirstMutationSize =
-    offsetof(whale_mutation, piece_count) + sizeof(whale_mutation::piece_count);
-constexpr size_t kFirstBatchSize =
-    offsetof(whale_batch, mutation_count) + sizeof(whale_batch::mutation_count);
+// The sizes of the structs in release 0.20.0. They stay when members are added.
+constexpr size_t kMinOperationSize =
+    offsetof(whale_operation, key_count) + sizeof(whale_operation::key_count);
+constexpr size_t kMinMutationSize =
+    offsetof(whale_mutation, timeout_ms) + sizeof(whale_mutation::timeout_ms);
+constexpr size_t kMinBatchSize =
+    offsetof(whale_batch, timeout_ms) + sizeof(whale_batch::timeout_ms);
 // More than any version will need.
 constexpr size_t kMostSize = 4096;
 constexpr size_t kMaxManyKeys = 1024;
@@ -96,16 +95,20 @@ absl::StatusOr<Traits> TraitsOf(uint32_t type) {
 // Takes the members that the program knows. The others stay 0. `name`: that of
 // the struct, without "whale_".
 template <typename Struct>
-absl::StatusOr<Struct> Copy(const Struct* given, size_t first_size,
+absl::StatusOr<Struct> Copy(const Struct* given, size_t min_size,
                             const char* name) {
   if (given == nullptr) {
     return absl::InvalidArgumentError(absl::StrCat("the ", name, " is NULL"));
   }
   const size_t size = given->size;
-  if (size < first_size || size > kMostSize) {
+  if (size < min_size || size > kMostSize) {
+    const bool may_be_old = size != 0 && size < min_size;
     return absl::InvalidArgumentError(
         absl::StrCat("the ", name, "'s size is ", size,
-                     "; set it to sizeof(whale_", name, ")"));
+                     "; set it to sizeof(whale_", name, ")",
+                     may_be_old ? ". If the program was compiled with a "
+                                  "whale.h from before 0.20.0, compile it again"
+                                : ""));
   }
   const auto* const bytes = reinterpret_cast<const char*>(given);
   if (size > sizeof(Struct) &&
@@ -290,7 +293,7 @@ Mutation Request::mutation() const {
 
 absl::StatusOr<Request> Parse(const whale_operation* operation) {
   WHALE_ASSIGN_OR_RETURN(const whale_operation given,
-                         Copy(operation, kFirstOperationSize, "operation"));
+                         Copy(operation, kMinOperationSize, "operation"));
   WHALE_ASSIGN_OR_RETURN(const Traits traits, TraitsOf(given.type));
   Request request;
   if (given.type == WHALE_COUNT_KEYS) request.list_mode = ListMode::kCount;
@@ -309,8 +312,8 @@ absl::StatusOr<Request> Parse(const whale_operation* operation) {
     }
     request.read.replica = static_cast<uint32_t>(given.version);
   }
-  // Earlier releases ignored the member for all other types, so a program may
-  // have left any value in it.
+  // Without the flag, the member counts only for a wait. So a program may have
+  // left any value in it.
   if ((given.flags & WHALE_WITH_TIMEOUT) != 0 ||
       given.type == WHALE_WAIT_REPLICATED) {
     request.read.timeout = request.write.timeout =
@@ -332,7 +335,7 @@ absl::StatusOr<Request> Parse(const whale_operation* operation) {
 
 absl::StatusOr<Request> Parse(const whale_mutation* mutation) {
   WHALE_ASSIGN_OR_RETURN(const whale_mutation given,
-                         Copy(mutation, kFirstMutationSize, "mutation"));
+                         Copy(mutation, kMinMutationSize, "mutation"));
   WHALE_ASSIGN_OR_RETURN(const Traits traits, TraitsOf(given.type));
   if (const char* const wrong = Contradiction(given, traits)) {
     return absl::InvalidArgumentError(wrong);
@@ -377,7 +380,7 @@ absl::StatusOr<Durability> ParseDurability(uint32_t flags) {
 
 absl::StatusOr<Request> Parse(const whale_batch* batch) {
   WHALE_ASSIGN_OR_RETURN(const whale_batch given,
-                         Copy(batch, kFirstBatchSize, "batch"));
+                         Copy(batch, kMinBatchSize, "batch"));
   if (given.condition_count > kMaxBatchEntries ||
       given.mutation_count > kMaxBatchEntries) {
     return absl::InvalidArgumentError(

@@ -70,9 +70,7 @@ void Result::Set(absl::StatusOr<ListResult> answer) {
   if (!answer.ok()) return Set(std::move(answer).status());
   SetValue(std::move(answer->cursor));
   if (counts_keys_) {
-    // A server of an older release sends the keys.
-    const KeyCount count =
-        answer->count.value_or(KeyCount{.keys = answer->keys.size()});
+    const KeyCount& count = answer->count.value();
     details_.keys = count.keys;
     details_.expiring_keys = count.expiring_keys;
     details_.live_bytes = count.live_bytes;

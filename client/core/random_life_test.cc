@@ -45,7 +45,8 @@ class Life final : public FakeFabric, public MapSource, public ReadSink {
     provider = is_costly ? "tcp" : "fake";
     round_trip_ns = Pick({0, 50'000});
     map_.set_cluster_uuid(kUuid);
-    map_.set_cluster_version(OneIn(8) ? 11 : kReleaseVersions.newest);
+    map_.set_cluster_version(OneIn(8) ? kReleaseVersions.oldest
+                                      : kReleaseVersions.newest);
     for (uint32_t id = 1; id <= kServers; ++id) {
       map_.add_servers()->set_server_id(id);
       Restart(id);

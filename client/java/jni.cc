@@ -5,7 +5,8 @@
 // would hold up the garbage collector.
 //
 // A running JVM may load this library after an upgrade of the package, with the
-// classes of an earlier release. So signatures never change.
+// classes of an earlier release. So the native methods of 0.20.0 keep their
+// signatures.
 #include <dlfcn.h>
 #include <jni.h>
 
@@ -156,6 +157,17 @@ JNIEXPORT void Java_whale_Native_initialize(JNIEnv* env, jclass) {
   dlopen("libibverbs.so.1", RTLD_NOW);
   native_class = FindClass(env, "whale/Native");
   if (native_class == nullptr) return;
+  // A program may bring its own, old copy of the jar. It would connect, and
+  // then fail without a reason at its first get or write.
+  if (env->GetStaticMethodID(native_class, "getWithin",
+                             "(JI[BJ)Lwhale/Entry;") == nullptr) {
+    env->ExceptionClear();
+    env->ThrowNew(env->FindClass("java/lang/UnsatisfiedLinkError"),
+                  "this program's whale.jar is from before 0.20.0, and too old "
+                  "for libwhale_jni.so; restart it with the whale.jar that is "
+                  "installed with that library");
+    return;
+  }
   entry_class = FindClass(env, "whale/Entry");
   if (entry_class == nullptr) return;
   make_entry = env->GetMethodID(entry_class, "<init>", "([B[BJJZ)V");
@@ -384,38 +396,6 @@ JNIEXPORT jbyteArray Java_whale_Native_messageOf(JNIEnv* env, jclass,
 
 JNIEXPORT void Java_whale_Native_wakeAll(JNIEnv*, jclass, jlong client) {
   whale_wake_all(ClientOf(client));
-}
-
-// The classes of releases before 0.20.0 call these, which have no timeout.
-
-JNIEXPORT jobject Java_whale_Native_get(JNIEnv* env, jclass, jlong client,
-                                        jint flags, jbyteArray key) {
-  return Get(env, client, flags, key, /*timeout_ms=*/0);
-}
-
-JNIEXPORT jobjectArray Java_whale_Native_getMany(JNIEnv* env, jclass native,
-                                                 jlong client, jint flags,
-                                                 jobjectArray keys,
-                                                 jbyteArray joined,
-                                                 jintArray key_lengths) {
-  return Java_whale_Native_getManyWithin(env, native, client, flags, keys,
-                                         joined, key_lengths, /*timeout_ms=*/0);
-}
-
-JNIEXPORT jobjectArray Java_whale_Native_scan(JNIEnv* env, jclass native,
-                                              jlong client, jbyteArray prefix,
-                                              jbyteArray start, jbyteArray end,
-                                              jint limit) {
-  return Java_whale_Native_scanWithin(env, native, client, prefix, start, end,
-                                      limit, /*timeout_ms=*/0);
-}
-
-JNIEXPORT jlong Java_whale_Native_write(JNIEnv* env, jclass native,
-                                        jlong client, jint type, jint flags,
-                                        jbyteArray key, jbyteArray value,
-                                        jlong number, jlong ttl_ms) {
-  return Java_whale_Native_writeWithin(env, native, client, type, flags, key,
-                                       value, number, ttl_ms, /*timeout_ms=*/0);
 }
 
 }  // extern "C"

@@ -15,7 +15,7 @@ absl::Time ExpiryOfGet(uint64_t lifetime_ms, uint64_t expires_ms) {
   const absl::Time estimated = absl::Now() + absl::Milliseconds(lifetime_ms);
   const absl::Time told =
       absl::FromUnixMillis(static_cast<int64_t>(expires_ms));
-  // Older servers tell no moment, and a shard's clock may be far off.
+  // A shard's clock may be far off.
   const bool is_told = absl::AbsDuration(told - estimated) <=
                        absl::Milliseconds(wire::kMaxClockSkewMs);
   return is_told ? told : estimated;

@@ -34,10 +34,6 @@ void ClientInternals::Submit(Client& client, client::Operation operation,
   impl.current_core().Submit(operation, impl.Later(std::move(done)));
 }
 
-uint32_t ClientInternals::ClusterVersionOf(Client& client) {
-  return client.impl_->current_core().map().cluster_version();
-}
-
 bool ClientInternals::UsesSockets(const Client& client) {
   return client.impl_->uses_sockets();
 }

@@ -36,8 +36,6 @@ class ClientInternals {
   static void Submit(Client& client, client::Operation operation,
                      client::Done&& done,
                      const std::optional<absl::Duration>& timeout = {});
-  // As Client::cluster, which visits every shard.
-  static uint32_t ClusterVersionOf(Client& client);
   static bool UsesSockets(const Client& client);
   // For a caller that watches the descriptor, level-triggered, and has not
   // found it readable: the next Poll need not ask the kernel again.

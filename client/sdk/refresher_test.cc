@@ -16,7 +16,7 @@ namespace whale::client::refresher_test {
 namespace {
 
 constexpr uint64_t kHourUs = 3'600'000'000;
-constexpr uint32_t kClusterVersion = 19;
+constexpr uint32_t kClusterVersion = 20;
 
 proto::ClusterMap MapOf(uint64_t version) {
   proto::ClusterMap map;

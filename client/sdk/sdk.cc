@@ -12,7 +12,6 @@
 #include "client/shared/no_cancel.h"
 #include "common/placement.h"
 #include "common/status_macros.h"
-#include "common/version.h"
 #include "proto/shard_counts.h"
 #include "whale/client.h"
 
@@ -193,7 +192,7 @@ ClusterInfo Client::cluster() const {
   const proto::ClusterMap& map = impl_->current_core().map();
   ClusterInfo info{.version = map.cluster_version(),
                    .shards = static_cast<uint32_t>(map.shards_size()),
-                   .has_batches = map.cluster_version() >= kVersion12,
+                   .has_batches = true,
                    .key_tags = map.key_tags()};
   for (const proto::ShardEntry& shard : map.shards()) {
     info.evicts |= shard.policy().evicts();

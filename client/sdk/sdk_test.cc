@@ -180,10 +180,10 @@ TEST_F(SdkTest, ClusterWithoutACommonVersionIsRefused) {
   coordinator_.map.set_cluster_version(99);
   ExpectError(ConnectError(Options()), absl::StatusCode::kFailedPrecondition,
               "upgrade this client to a release that speaks version 99");
-  coordinator_.map.set_oldest_version(1);
-  coordinator_.map.set_cluster_version(1);
+  coordinator_.map.set_oldest_version(kOldestStoredVersion);
+  coordinator_.map.set_cluster_version(kReleaseVersions.oldest - 1);
   ExpectError(ConnectError(Options()), absl::StatusCode::kFailedPrecondition,
-              "upgrade the cluster to a release");
+              "whale admin raise-version");
 }
 
 TEST_F(SdkTest, FabricThatThisLibraryLacks) {
@@ -333,15 +333,17 @@ int WaitInLoop(Client& client) {
 }
 
 TEST_F(SdkTest, IdleClientNoticesARaisedVersion) {
-  coordinator_.map.set_cluster_version(kOnlyVersion11.newest);
+  coordinator_.map.set_cluster_version(kReleaseVersions.oldest);
   ExpectUnavailable("server 1", [this](Client& client) {
-    EXPECT_FALSE(client.cluster().has_batches);
+    EXPECT_EQ(client.cluster().version, kReleaseVersions.oldest);
     coordinator_.is_raised = true;
     // It sends nothing, and sleeps until its descriptor is readable.
     const absl::Time deadline = absl::Now() + kLongTimeout;
-    while (!client.cluster().has_batches && absl::Now() < deadline) {
+    while (client.cluster().version != kReleaseVersions.newest &&
+           absl::Now() < deadline) {
       WaitInLoop(client);
     }
+    EXPECT_EQ(client.cluster().version, kReleaseVersions.newest);
     Batch batch;
     batch.Add({.key = "key", .value = "value"});
     absl::Status status = client.Commit(batch).status();

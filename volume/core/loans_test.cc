@@ -60,7 +60,6 @@ class LazyStore final : public Store {
       }
     });
   }
-  void Delete(std::string_view, PutDone) override { ADD_FAILURE(); }
   void Pause(Done done) override { requests_.push_back(std::move(done)); }
   uint64_t loss_mark() const override { return 0; }
 

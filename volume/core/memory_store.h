@@ -44,12 +44,6 @@ class MemoryStore final : public Store {
       done(Apply(key, expected_version, value));
     });
   }
-  void Delete(std::string_view key, PutDone done) override {
-    Add([this, key = std::string(key), done = std::move(done)]() mutable {
-      cluster_->keys.erase(key);
-      done(++cluster_->last_version);
-    });
-  }
   void List(std::string_view prefix, std::string_view cursor,
             ListDone done) override {
     Add([this, prefix = std::string(prefix), cursor = std::string(cursor),

@@ -64,7 +64,6 @@ class Store {
     for (const std::string_view part : parts) value += part;
     Put(key, expected_version, value, std::move(done));
   }
-  virtual void Delete(std::string_view key, PutDone done) = 0;
   // Volumes also work without listings, but then ask for each page.
   virtual void List(std::string_view /*prefix*/, std::string_view /*cursor*/,
                     ListDone done) {

@@ -40,8 +40,8 @@ struct GuestHeader {
   }
 };
 
-// Valid only if it has the header's checkpoint, because version 12 leaves it as
-// it is.
+// Valid only if it has the header's checkpoint, because a volume that was
+// written at cluster version 12 may have that of an earlier one.
 struct GuestSetup {
   uint64_t checkpoint = 0;
   uint64_t fingerprint = 0;  // of the QEMU that has taken it; 0: not known

@@ -23,8 +23,7 @@ class ScansTest : public CoreTest {
  protected:
   using Scanned = absl::StatusOr<ScanResult>;
 
-  void Connect(uint32_t features = wire::kServesScans) {
-    fabric_.server(1).hello.features = features;
+  void Connect() {
     fabric_.server(1).hello.credits = 256;
     Ready();
   }
@@ -48,14 +47,6 @@ class ScansTest : public CoreTest {
     Reply(request, Result::kOk, 0, ScanPageOf(kAll, entries, wire::kScanEnded));
   }
 };
-
-TEST_F(ScansTest, OldServerGetsNoRequest) {
-  Connect(/*features=*/0);
-  const auto scanned = Scan();
-  EXPECT_TRUE(Take().empty());
-  EXPECT_TRUE(absl::IsUnimplemented(scanned->status()));
-  EXPECT_THAT(scanned->status().ToString(), HasSubstr("upgrade"));
-}
 
 TEST_F(ScansTest, InvertedRangeIsAnErrorAndAnEmptyOneIsNot) {
   Connect();
@@ -88,19 +79,21 @@ TEST_F(ScansTest, MemoryLimitFailsAtOnce) {
 
 TEST_F(ScansTest, FurtherScansWaitInTheClientAndHoldNoGetUp) {
   Connect();
-  for (int i = 0; i < 10; ++i) Scan({.start = std::to_string(i)});
+  for (size_t i = 0; i < wire::kMaxJoinedScans + 2; ++i) {
+    Scan({.start = std::to_string(i)});
+  }
   const auto impatient = Scan({}, 10 * kMs);
   const std::vector<SentRequest> first = Take();
-  ASSERT_EQ(first.size(), wire::kMaxListsPerClient);
+  ASSERT_EQ(first.size(), wire::kMaxJoinedScans);
   Get("key");
   EXPECT_EQ(TakeOne().key, "key");
   Advance(20 * kMs);
   EXPECT_TRUE(absl::IsUnavailable(impatient->status()));
   End(first[0]);
-  EXPECT_EQ(TakeOne().key, "8");
+  EXPECT_EQ(TakeOne().key, std::to_string(wire::kMaxJoinedScans));
   fabric_.Disconnect(1);
   for (int i = 0; i < 20; ++i) Advance(10 * kMs);
-  EXPECT_EQ(Take().size(), wire::kMaxListsPerClient + 1);  // with the get
+  EXPECT_EQ(Take().size(), wire::kMaxJoinedScans + 1);  // with the get
 }
 
 TEST_F(ScansTest, LongValuesAreFetchedAndKeysThatAreGoneAreDropped) {

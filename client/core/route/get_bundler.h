@@ -66,9 +66,6 @@ class GetBundler {
   // Adds to `callers` the names of the requests that have gets of theirs. The
   // core must cancel those, and their other gets are then sent again.
   void Cancel(absl::flat_hash_set<const void*>* callers);
-  // A server takes no bundles, so none are made for a while.
-  void OnOldServer(int64_t now_ns);
-  bool IsPaused(int64_t now_ns) const { return now_ns < paused_until_ns_; }
   // Bundles that wait for Flush.
   size_t open_count() const { return open_count_; }
 
@@ -118,7 +115,6 @@ class GetBundler {
   size_t expected_bytes_ = 0;  // of the replies to the gets since Flush
   size_t mean_bytes_ = 256;    // of recent values
   size_t max_keys_ = 0;
-  int64_t paused_until_ns_ = INT64_MIN;
 };
 
 }  // namespace whale::client

@@ -35,10 +35,6 @@ Keys KeysOf(const SentRequest& request) {
 
 class GetBundlerTest : public CoreTest {
  protected:
-  void Connect(uint32_t features = wire::kServesBundles) {
-    fabric_.server(1).hello.features = features;
-    Ready();
-  }
   // The result is kUnknown until the get has ended.
   std::shared_ptr<OperationResult> Start(const Operation& get,
                                          const Caller& caller = {},
@@ -70,7 +66,7 @@ class GetBundlerTest : public CoreTest {
 };
 
 TEST_F(GetBundlerTest, AsksAgainForWhatTheReplyLeavesOut) {
-  Connect();
+  Ready();
   const auto a = Start({.key = "a"});
   const auto b = Start({.key = "b"});
   for (const char* key : {"pending", "long", "cut"}) Start({.key = key});
@@ -88,7 +84,7 @@ TEST_F(GetBundlerTest, AsksAgainForWhatTheReplyLeavesOut) {
 }
 
 TEST_F(GetBundlerTest, EachGetKeepsItsConsistency) {
-  Connect();
+  Ready();
   for (const char* key : {"a", "b"})
     Start({.key = key, .read_level = ReadLevel::kStale});
   for (const char* key : {"c", "d"}) Start({.key = key});
@@ -100,7 +96,7 @@ TEST_F(GetBundlerTest, EachGetKeepsItsConsistency) {
 }
 
 TEST_F(GetBundlerTest, EachGetKeepsItsDeadline) {
-  Connect();
+  Ready();
   const auto early =
       Start({.key = "a", .timeout_ns = kSecond}, {.waited_ns = 600 * kMs});
   Start({.key = "b", .timeout_ns = kSecond});
@@ -119,7 +115,7 @@ TEST_F(GetBundlerTest, EachGetKeepsItsDeadline) {
 }
 
 TEST_F(GetBundlerTest, CancelEndsOnlyTheCallersGets) {
-  Connect();
+  Ready();
   for (const bool is_sent : {false, true}) {
     const auto canceled = Start({.key = "a"}, {.name = &gets_});
     const auto other = Start({.key = "b"}, {.name = &sent_});
@@ -137,7 +133,7 @@ TEST_F(GetBundlerTest, CancelEndsOnlyTheCallersGets) {
 }
 
 TEST_F(GetBundlerTest, ValueAboveItsLimitIsNotFetched) {
-  Connect();
+  Ready();
   const auto known = Start({.key = "a"}, {}, 50'000);
   const auto pending = Start({.key = "b"}, {}, 50'000);
   ASSERT_EQ(Sent().size(), 1u);
@@ -151,7 +147,7 @@ TEST_F(GetBundlerTest, ValueAboveItsLimitIsNotFetched) {
 }
 
 TEST_F(GetBundlerTest, LongAndInvalidKeysFailNoOthers) {
-  Connect();
+  Ready();
   const std::string key(kMaxKeyBytes / 2 - 2, 'k');
   const auto empty = Start({.key = ""});
   const auto too_long = Start({.key = key + key + key});
@@ -159,14 +155,6 @@ TEST_F(GetBundlerTest, LongAndInvalidKeysFailNoOthers) {
   EXPECT_EQ(Sent(), Requests(Keys{key, key}, Keys{key}));
   EXPECT_EQ(empty->status.code(), Code::kInvalidArgument);
   EXPECT_EQ(too_long->status.code(), Code::kInvalidArgument);
-}
-
-TEST_F(GetBundlerTest, OldServerGetsNoBundle) {
-  Connect(/*features=*/0);
-  for (int round = 0; round < 2; ++round) {
-    for (const char* key : {"a", "b"}) Start({.key = key});
-    EXPECT_EQ(Sent(), Requests(Keys{"a"}, Keys{"b"}));
-  }
 }
 
 }  // namespace

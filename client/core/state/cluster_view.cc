@@ -2,9 +2,7 @@
 
 #include <algorithm>
 
-#include "absl/strings/str_cat.h"
 #include "common/check.h"
-#include "common/version.h"
 #include "proto/shard_counts.h"
 
 namespace whale::client {
@@ -27,15 +25,6 @@ Footprint ClusterView::footprint() const {
   seen.seen_lsns.reserve(shards_.size());
   for (const auto& shard : shards_) seen.seen_lsns.push_back(shard->seen_lsn);
   return seen;
-}
-
-absl::Status ClusterView::RequireVersion12(const char* feature) {
-  if (map_.cluster_version() >= kVersion12) return absl::OkStatus();
-  WantMap();  // it may have been raised
-  return absl::UnimplementedError(
-      absl::StrCat(feature, " need cluster version ", kVersion12,
-                   ", and the cluster has version ", map_.cluster_version(),
-                   ": upgrade it, and run `whale admin raise-version`"));
 }
 
 void ClusterView::Adopt(const proto::ClusterMap& map, int64_t now_ns) {

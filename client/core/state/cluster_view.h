@@ -39,8 +39,6 @@ class ClusterView {
   Link* FindLink(uint32_t server) const;
   uint64_t SourceOf(uint32_t number) const;
   Footprint footprint() const;
-  // `feature`: a plural.
-  absl::Status RequireVersion12(const char* feature);
 
   // Adds the map's new shards. The caller fills them in, and the links.
   void Adopt(const proto::ClusterMap& map, int64_t now_ns);

@@ -60,6 +60,22 @@ TEST_F(HostileTest, EmptyReply) {
   ExpectDropped(get);
 }
 
+TEST_F(HostileTest, ListOfKeysInPlaceOfACount) {
+  Ready();
+  auto count = Submit(
+      {.type = OperationType::kList, .list_mode = wire::ListMode::kCount});
+  const auto page_of = [](const auto& part) {
+    return std::string(reinterpret_cast<const char*>(&part), sizeof(part));
+  };
+  Reply(TakeOne(), Result::kOk, 0, page_of(wire::ListPage{}));
+  EXPECT_FALSE(count->has_value());
+  Reply(TakeRetry(), Result::kOk, 0,
+        page_of(wire::ListPage{.has_count = 1}) + page_of(wire::KeyCount{}));
+  ASSERT_TRUE(count->has_value());
+  EXPECT_TRUE((*count)->status.ok());
+  EXPECT_EQ(fabric_.server(1).connects, 2u);
+}
+
 TEST_F(HostileTest, ValueShorterThanItsLength) {
   Ready();
   auto get = Get("key");

@@ -3,7 +3,6 @@
 #include <string>
 
 #include "client/testing/core_fixture.h"
-#include "common/version.h"
 #include "proto/load_hints.h"
 
 namespace whale::client::spread_reads_test {
@@ -15,14 +14,9 @@ using Counts = std::map<uint32_t, int>;  // by server
 
 class SpreadReadsTest : public CoreTest {
  protected:
-  void Start(const CoreOptions& options = {},
-             uint32_t version = kReleaseVersions.newest) {
+  void Start(const CoreOptions& options = {}) {
     StartCore(options);
-    proto::ClusterMap map = MakeMap(1, 1);
-    map.set_cluster_version(version);
-    for (const uint32_t id : {1, 2, 3})
-      fabric_.server(id).hello.version = static_cast<uint16_t>(version);
-    core_->OnMap(map);
+    core_->OnMap(MakeMap(1, 1));
     GiveTicket();
   }
   void StartSpreading() {
@@ -80,12 +74,6 @@ TEST_F(SpreadReadsTest, OptionAsksForNoHints) {
     EXPECT_EQ(fabric_.server(1).last_caller.features & wire::kSpreadsGets,
               primary_reads ? 0 : wire::kSpreadsGets);
   }
-}
-
-TEST_F(SpreadReadsTest, NoneSpreadsWhileABackupMayBeOfAnEarlierRelease) {
-  Start({}, kVersion18);
-  hints_[1] = wire::kBusyWithGets;
-  EXPECT_EQ(Serve(30), (Counts{{1, 30}}));
 }
 
 TEST_F(SpreadReadsTest, SlowOrCrowdedBackupIsAvoidedForAWhile) {

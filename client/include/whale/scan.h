@@ -21,7 +21,6 @@
 //   kUnavailable         a shard is unavailable, misses a value, or is still
 //                        sorting; the message says how far it is
 //   kResourceExhausted   the sorted copy exceeds a server's --scan-memory-bytes
-//   kUnimplemented       a server is of a release without scans
 //   kFailedPrecondition  see `if_sorted`
 #ifndef WHALE_SCAN_H_
 #define WHALE_SCAN_H_

@@ -3,7 +3,6 @@ import asyncio
 from typing import Any, Callable, List, Set
 
 from ._driver import Driver
-from ._errors import Unimplemented
 from ._many_gets import ManyGets
 from ._requests import Request
 
@@ -21,10 +20,7 @@ class GetsFuture(asyncio.Future):  # type: ignore[type-arg]
         self._gets = gets
         self._parts: Set["asyncio.Future[None]"] = set()
         try:
-            try:
-                self._start_all(gets.together())
-            except Unimplemented:
-                gets.fall_back()
+            self._start_all(gets.together())
             self._advance()
         except BaseException:
             self.cancel()

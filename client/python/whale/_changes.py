@@ -47,11 +47,10 @@ def _class_of(entry: Any) -> Type[Change]:
     return Expired if entry.expired else Synced if entry.synced else Change
 
 
-def changes_of(struct: Any, with_expiry: bool = False) -> Changes:
-    """Without `with_expiry`, the entries may be the shorter ones of an older library."""
+def changes_of(struct: Any) -> Changes:
     entries = (struct.changes[i].contents for i in range(struct.count))
     return Changes(
-        [(_class_of(entry) if with_expiry else Change)(
+        [_class_of(entry)(
             string_at(entry.key, entry.key_bytes), entry.version,
             string_at(entry.value, entry.value_bytes) if entry.value else None,
             seconds_of(entry.expires_unix_ms), bool(entry.typed),

@@ -1,13 +1,11 @@
 """The C library, libwhale.so.0, by ctypes. <whale/whale.h> describes it."""
 import contextlib
 import ctypes
-import functools
 import os
 from ctypes import (POINTER, Structure, c_char_p, c_int, c_int64, c_size_t,
                     c_uint32, c_uint64, c_void_p)
 from typing import Any
 
-from ._errors import Unimplemented
 from ._other_grpc import guard_imports
 
 GET, PUT, DELETE, COMPARE_AND_PUT, DELETE_IF = 1, 2, 3, 4, 5
@@ -135,6 +133,13 @@ except OSError as error:
 _waits = ctypes.CDLL(_PATH)
 _brief = ctypes.PyDLL(_PATH)
 
+version = _function(_brief, "whale_version", c_char_p)
+_RELEASE: str = version().decode()
+if [int(number) for number in _RELEASE.split(".")[:2]] < [0, 20]:
+    raise ImportError(
+        f"this package needs libwhale.so.0 of release 0.20.0 or later, and has found {_RELEASE}. "
+        "Upgrade Whale's Debian package, or install the wheel, which contains the library")
+
 connect = _function(_waits, "whale_connect", c_int, POINTER(c_char_p),
                     POINTER(c_void_p))
 close = _function(_waits, "whale_close", None, c_void_p)
@@ -146,77 +151,59 @@ free = _function(_brief, "whale_free", None, POINTER(Result))
 start = _function(_brief, "whale_start", c_int, c_void_p, POINTER(Operation),
                   c_void_p, c_void_p)
 message = _function(_brief, "whale_message", c_char_p)
-version = _function(_brief, "whale_version", c_char_p)
 descriptor = _function(_brief, "whale_descriptor", c_int, c_void_p)
 prepare_wait = _function(_waits, "whale_prepare_wait", c_int64, c_void_p)
+write = _function(_waits, "whale_write", c_int, c_void_p, POINTER(Mutation),
+                  POINTER(POINTER(Result)))
+start_write = _function(_brief, "whale_start_write", c_int, c_void_p, POINTER(Mutation),
+                        c_void_p, c_void_p)
+_details_of = _function(_brief, "whale_details_of", POINTER(Details), POINTER(Result))
+commit = _function(_waits, "whale_commit", c_int, c_void_p, POINTER(Batch),
+                   POINTER(POINTER(Result)))
+start_commit = _function(_brief, "whale_start_commit", c_int, c_void_p, POINTER(Batch),
+                         c_void_p, c_void_p)
+same_group = _function(_waits, "whale_same_group", c_int, c_void_p, c_char_p, c_size_t,
+                       c_char_p, c_size_t)
+wait_changes_within = _function(_waits, "whale_wait_changes_within", c_int, c_void_p, c_uint32,
+                                c_uint64, c_uint32, c_uint32, c_int64,
+                                POINTER(POINTER(Changes)))
+free_changes = _function(_brief, "whale_free_changes", None, POINTER(Changes))
+cluster = _function(_waits, "whale_cluster", POINTER(ClusterInfo), c_void_p)
+failure_outcome = _function(_brief, "whale_failure_outcome", c_int)
+shutdown = _function(_waits, "whale_shutdown", c_int, c_void_p)
+cancel = _function(_waits, "whale_cancel", None, c_void_p, c_void_p)
+watch_open = _function(_waits, "whale_watch_open", c_int, c_void_p, c_char_p, c_size_t,
+                       c_uint32, POINTER(c_void_p))
+watch_next = _function(_waits, "whale_watch_next", c_int, c_void_p, c_uint32,
+                       POINTER(POINTER(Changes)))
+watch_close = _function(_brief, "whale_watch_close", None, c_void_p)
+start_watch = _function(_brief, "whale_start_watch", c_int, c_void_p, c_char_p, c_size_t,
+                        c_uint32, POINTER(c_void_p), c_void_p, c_void_p)
+start_watch_wait = _function(_brief, "whale_start_watch_wait", c_int, c_void_p, c_uint32,
+                             c_void_p, c_void_p)
+watch_resume = _function(_waits, "whale_watch_resume", c_int, c_void_p, c_char_p, c_size_t,
+                         c_uint32, c_char_p, POINTER(c_void_p))
+watch_position = _function(_brief, "whale_watch_position", c_int, c_void_p, c_size_t,
+                           POINTER(c_char_p))
+lock_open = _function(_brief, "whale_lock_open", c_int, c_void_p, c_char_p, c_size_t, c_int64,
+                      c_uint32, POINTER(c_void_p))
+lock_close = _function(_brief, "whale_lock_close", None, c_void_p)
+lock_acquire = _function(_waits, "whale_lock_acquire", c_int, c_void_p, c_int64)
+lock_hold = _function(_waits, "whale_lock_hold", c_int, c_void_p, c_int64)
+lock_release = _function(_waits, "whale_lock_release", c_int, c_void_p)
+lock_remaining_ms = _function(_brief, "whale_lock_remaining_ms", c_int64, c_void_p)
+lock_token = _function(_brief, "whale_lock_token", c_uint64, c_void_p)
+start_lock_acquire = _function(_brief, "whale_start_lock_acquire", c_int, c_void_p, c_int64,
+                               c_void_p, c_void_p)
+start_lock_hold = _function(_brief, "whale_start_lock_hold", c_int, c_void_p, c_int64,
+                            c_void_p, c_void_p)
+start_lock_release = _function(_brief, "whale_start_lock_release", c_int, c_void_p, c_void_p,
+                               c_void_p)
 
 
 def function_that_waits(name: str, result: Any, *arguments: Any) -> Any:
-    """Raises AttributeError if the library is too old to have it."""
     return _function(_waits, name, result, *arguments)
 
 
-# Functions that an older library does not have: the library to call them by,
-# the type of the result, then those of the arguments.
-_LATER = {
-    "write": (_waits, c_int, c_void_p, POINTER(Mutation),
-              POINTER(POINTER(Result))),
-    "start_write": (_brief, c_int, c_void_p, POINTER(Mutation), c_void_p,
-                    c_void_p),
-    "details_of": (_brief, POINTER(Details), POINTER(Result)),
-    "commit": (_waits, c_int, c_void_p, POINTER(Batch), POINTER(POINTER(Result))),
-    "start_commit": (_brief, c_int, c_void_p, POINTER(Batch), c_void_p, c_void_p),
-    "same_group": (_waits, c_int, c_void_p, c_char_p, c_size_t, c_char_p, c_size_t),
-    "wait_changes": (_waits, c_int, c_void_p, c_uint32, c_uint64, c_uint32,
-                     c_uint32, POINTER(POINTER(Changes))),
-    "wait_changes_within": (_waits, c_int, c_void_p, c_uint32, c_uint64, c_uint32,
-                            c_uint32, c_int64, POINTER(POINTER(Changes))),
-    "free_changes": (_brief, None, POINTER(Changes)),
-    "cluster": (_waits, POINTER(ClusterInfo), c_void_p),
-    "failure_outcome": (_brief, c_int),
-    "shutdown": (_waits, c_int, c_void_p),
-    "cancel": (_waits, None, c_void_p, c_void_p),
-    "watch_open": (_waits, c_int, c_void_p, c_char_p, c_size_t, c_uint32,
-                   POINTER(c_void_p)),
-    "watch_next": (_waits, c_int, c_void_p, c_uint32, POINTER(POINTER(Changes))),
-    "watch_close": (_brief, None, c_void_p),
-    "start_watch": (_brief, c_int, c_void_p, c_char_p, c_size_t, c_uint32,
-                    POINTER(c_void_p), c_void_p, c_void_p),
-    "start_watch_wait": (_brief, c_int, c_void_p, c_uint32, c_void_p, c_void_p),
-    "watch_resume": (_waits, c_int, c_void_p, c_char_p, c_size_t, c_uint32, c_char_p,
-                     POINTER(c_void_p)),
-    "watch_position": (_brief, c_int, c_void_p, c_size_t, POINTER(c_char_p)),
-    "lock_open": (_brief, c_int, c_void_p, c_char_p, c_size_t, c_int64, c_uint32,
-                  POINTER(c_void_p)),
-    "lock_close": (_brief, None, c_void_p),
-    "lock_acquire": (_waits, c_int, c_void_p, c_int64),
-    "lock_hold": (_waits, c_int, c_void_p, c_int64),
-    "lock_release": (_waits, c_int, c_void_p),
-    "lock_remaining_ms": (_brief, c_int64, c_void_p),
-    "lock_token": (_brief, c_uint64, c_void_p),
-    "start_lock_acquire": (_brief, c_int, c_void_p, c_int64, c_void_p, c_void_p),
-    "start_lock_hold": (_brief, c_int, c_void_p, c_int64, c_void_p, c_void_p),
-    "start_lock_release": (_brief, c_int, c_void_p, c_void_p, c_void_p),
-}
-
-
-@functools.lru_cache(maxsize=None)
-def later(name: str) -> Any:
-    """Looked up at the first use, so the rest works with an older library."""
-    signature: Any = _LATER[name]
-    try:
-        return _function(signature[0], "whale_" + name, *signature[1:])
-    except AttributeError:
-        raise Unimplemented(f"this version of libwhale.so.0 has no whale_{name}"
-                            "(); update libwhale") from None
-
-
 def details_of(result: Result) -> Any:
-    return later("details_of")(result).contents
-
-
-# Servers give an older library no typed values.
-KNOWS_TYPES = hasattr(_brief, "whale_details_of")
-CAN_SHARE = hasattr(_brief, "whale_shutdown")
-CAN_CANCEL = hasattr(_brief, "whale_cancel")
-KNOWS_OUTCOMES = hasattr(_brief, "whale_failure_outcome")
+    return _details_of(result).contents

@@ -53,13 +53,13 @@ class _Handle:
     def __init__(self, session: Session, name: Data, ttl: Time, timeout: Optional[Time],
                  allow_eviction: bool) -> None:
         self._handle = c_void_p()
-        self._close = lib.later("lock_close")
+        self._close = lib.lock_close
         self._name = to_bytes(name)
         self._timeout = timeout
         self._session = session
         # The acquire() that runs. A dict, because setdefault() is atomic.
         self._running: Dict[str, object] = {}
-        status = lib.later("lock_open")(
+        status = lib.lock_open(
             session.handle(), self._name, len(self._name), to_ms(ttl),
             _ALLOW_EVICTION if allow_eviction else 0, byref(self._handle))
         if status:
@@ -76,17 +76,17 @@ class _Handle:
     @property
     def remaining(self) -> float:
         """Seconds for which it stays held even if no renewal succeeds."""
-        return int(lib.later("lock_remaining_ms")(self._handle)) / 1000
+        return int(lib.lock_remaining_ms(self._handle)) / 1000
 
     @property
     def token(self) -> int:
         """The fencing token of the last successful acquire(), or 0. It grows
         from holder to holder."""
-        return int(lib.later("lock_token")(self._handle))
+        return int(lib.lock_token(self._handle))
 
     def _request(self, call: str, *arguments: int) -> Request[None]:
         def start(_: Any, number: int) -> int:
-            return int(lib.later("start_lock_" + call)(self._handle, *arguments, None, number))
+            return int(getattr(lib, "start_lock_" + call)(self._handle, *arguments, None, number))
         return lambda _: None, RAISES, start
 
     def _acquire_ms(self, timeout: Optional[Time]) -> int:
@@ -199,7 +199,7 @@ class Lock(_Handle):
 
     def _ask(self, call: str, *arguments: int) -> None:
         def block(_: Session) -> None:
-            status = lib.later("lock_" + call)(self._handle, *arguments)
+            status = getattr(lib, "lock_" + call)(self._handle, *arguments)
             if status:
                 raise error_of(status, lib.message())
 

@@ -50,7 +50,6 @@ class KeyPage(NamedTuple):
 
 
 class KeyCount(NamedTuple):
-    """A server of an older release tells only `keys`."""
     keys: int = 0
     expiring_keys: int = 0  # the part of `keys` with a ttl
     live_bytes: int = 0  # of one replica, whatever the prefix
@@ -64,7 +63,7 @@ class ClusterInfo(NamedTuple):
     disks_may_lag: bool  # a server acknowledges before its disk has the write
     loss_mark: int  # grows whenever a shard may have lost acknowledged writes
     shards: int
-    has_batches: bool  # and typed values: the version is at least 12
+    has_batches: bool  # every cluster has them, and typed values
     key_tags: bool  # it was created with --key-tags
 
 

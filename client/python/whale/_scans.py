@@ -5,7 +5,7 @@ from typing import Any, Dict, List, NamedTuple, Optional, Set, Tuple
 from . import _library as lib
 from . import _requests as requests
 from ._elements import fields_of, members_of
-from ._errors import FailedPrecondition, InvalidArgument, Unimplemented
+from ._errors import FailedPrecondition, InvalidArgument
 from ._requests import RAISES, Data, Request, to_bytes, unsigned
 
 _ENTRIES_PER_CALL = 1000
@@ -80,9 +80,9 @@ class Listing:
     """The calls of keys(). With a prefix it scans for as long as all shards
     have sorted their keys anyway, and else walks. Does no I/O."""
 
-    # From a shard without a sorted copy, an old server or an old library. The
-    # walk has its own words for a prefix that is too long.
-    CANNOT_SCAN = (FailedPrecondition, Unimplemented, InvalidArgument)
+    # From a shard without a sorted copy. The walk has its own words for a prefix
+    # that is too long.
+    CANNOT_SCAN = (FailedPrecondition, InvalidArgument)
 
     def __init__(self, prefix: Data) -> None:
         self._prefix = to_bytes(prefix)

@@ -63,9 +63,9 @@ class Session:
             if len(value) > KEPT_BYTES:
                 operation.value = b""
         elif isinstance(asked, lib.Mutation):
-            status = lib.later("start_write")(self._handle, asked, None, number)
+            status = lib.start_write(self._handle, asked, None, number)
         elif isinstance(asked, lib.Batch):
-            status = lib.later("start_commit")(self._handle, asked, None, number)
+            status = lib.start_commit(self._handle, asked, None, number)
         elif isinstance(asked, lib.Operation):
             status = lib.start(self._handle, asked, None, number)
         else:
@@ -81,14 +81,13 @@ class Session:
             asked = lib.Operation(sizeof(lib.Operation), kind, flags, key,
                                   len(key), value, len(value),
                                   *version_and_times)
-        run = lib.later("write") if isinstance(asked, lib.Mutation) else lib.run
+        run = lib.write if isinstance(asked, lib.Mutation) else lib.run
         if isinstance(asked, lib.Batch):
-            run = lib.later("commit")
+            run = lib.commit
         result = POINTER(lib.Result)()
         status = run(self._handle, asked, byref(result))
         if not result:
-            raise error_of(status, lib.message(),
-                           lib.later("failure_outcome")() if lib.KNOWS_OUTCOMES else None)
+            raise error_of(status, lib.message(), lib.failure_outcome())
         try:
             return outcome(request, result.contents)
         finally:
@@ -98,23 +97,22 @@ class Session:
                      wait: Optional[Time], follows_splits: bool,
                      timeout: Optional[Time]) -> Changes:
         changes = POINTER(lib.Changes)()
-        # An older library has only the function without a timeout.
-        own_timeout = () if timeout is None else (to_timeout_ms(timeout),)
-        status = lib.later("wait_changes_within" if own_timeout else "wait_changes")(
+        status = lib.wait_changes_within(
             self._handle, unsigned(shard, 32, "number of a shard"),
             unsigned(position, 64, "position in a change feed"),
             (lib.WITH_RESERVED if with_reserved else 0) |
             (lib.FOLLOWS_SPLITS if follows_splits else 0),
-            min(max(to_ms(wait), 0), 1000), *own_timeout, byref(changes))
+            min(max(to_ms(wait), 0), 1000),
+            0 if timeout is None else to_timeout_ms(timeout), byref(changes))
         if status:
             raise error_of(status, lib.message())
         try:
             return changes_of(changes.contents)
         finally:
-            lib.later("free_changes")(changes)
+            lib.free_changes(changes)
 
     def cluster(self) -> ClusterInfo:
-        info = lib.later("cluster")(self._handle)
+        info = lib.cluster(self._handle)
         if not info:
             raise Error("the client is closed")
         return ClusterInfo(info[0].version, bool(info[0].evicts),
@@ -123,7 +121,7 @@ class Session:
                            bool(info[0].key_tags))
 
     def same_group(self, a: bytes, b: bytes) -> bool:
-        return bool(lib.later("same_group")(self.handle(), a, len(a), b, len(b)))
+        return bool(lib.same_group(self.handle(), a, len(a), b, len(b)))
 
     def take(self, wait_us: int) -> Tuple[int, Any]:
         """The number of results, and an array that has as many pointers. They
@@ -137,8 +135,7 @@ class Session:
 
     def cancel(self, number: int) -> None:
         """The operation is not sent any more. Its result still comes."""
-        if lib.CAN_CANCEL:
-            lib.later("cancel")(self._handle, number)
+        lib.cancel(self._handle, number)
 
     def prepare_wait(self) -> int:
         return lib.prepare_wait(self._handle)  # type: ignore[no-any-return]
@@ -148,7 +145,7 @@ class Session:
 
     def shutdown(self) -> None:
         """Ends the calls of all threads."""
-        lib.later("shutdown")(self._handle)
+        lib.shutdown(self._handle)
 
     def close(self) -> None:
         handle, self._handle = self._handle, None
@@ -175,8 +172,7 @@ def outcome(request: "Request[T]", result: Any) -> T:
         status == _FAILED_PRECONDITION and b"not an integer" not in result.message)
     if is_answer and request[1] is not RAISES:
         return request[1]
-    raise error_of(status, result.message,
-                   lib.details_of(result).outcome if lib.KNOWS_OUTCOMES else None)
+    raise error_of(status, result.message, lib.details_of(result).outcome)
 
 
 def options_of(cluster: Union[str, Sequence[str]], timeout: Time,
@@ -196,6 +192,6 @@ def options_of(cluster: Union[str, Sequence[str]], timeout: Time,
                         ("buffer-bytes", buffer_bytes)):
         if value is not None:
             options[name] = str(value)
-    if primary_reads:  # an older library does not know the option
+    if primary_reads:
         options["primary-reads"] = "true"
     return options

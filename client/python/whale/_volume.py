@@ -1,7 +1,6 @@
 """Volumes, by the functions whale_volume_* of the C library."""
 import contextlib
 import ctypes
-import functools
 import operator
 import threading
 from ctypes import (POINTER, byref, c_char_p, c_int, c_size_t, c_uint64,
@@ -11,7 +10,7 @@ from typing import (Any, Iterator, List, NamedTuple, Optional, Sequence, Type,
                     Union)
 
 from . import _library as lib
-from ._errors import Error, InvalidArgument, Unimplemented, WriteOutcome, error_of
+from ._errors import Error, InvalidArgument, WriteOutcome, error_of
 from ._requests import Data, to_bytes
 from ._session import options_of
 
@@ -51,22 +50,12 @@ _SIGNATURES = {
     "wait": (c_int, c_void_p, c_uint64),
     "read": (c_int, c_void_p, c_uint64, c_void_p, c_size_t),
 }
-
-
-@functools.lru_cache(maxsize=None)
-def _function(name: str) -> Any:
-    """Looked up at the first use: the rest of this package also works with a
-    library that has no volumes."""
-    try:
-        return lib.function_that_waits("whale_volume_" + name,
-                                       *_SIGNATURES[name])
-    except AttributeError:
-        raise Unimplemented("this libwhale.so.0 has no volumes; install a "
-                            "newer release of Whale") from None
+_FUNCTIONS = {name: lib.function_that_waits("whale_volume_" + name, *signature)
+              for name, signature in _SIGNATURES.items()}
 
 
 def _call(name: str, *arguments: Any) -> None:
-    status = _function(name)(*arguments)
+    status = _FUNCTIONS[name](*arguments)
     if status:
         raise error_of(status, lib.message(), WriteOutcome.UNKNOWN.value)
 
@@ -125,7 +114,7 @@ class Volume:
         self._lock = threading.RLock()
         self._users = 1  # calls that are running, and one until it is closed
         self._is_closed = False
-        self.info = _info_of(_function("describe")(handle).contents)
+        self.info = _info_of(_FUNCTIONS["describe"](handle).contents)
 
     @staticmethod
     def create(name: str, size: int, cluster: Cluster = _DEFAULT_CLUSTER,
@@ -231,4 +220,4 @@ class Volume:
             self._users -= 1
             if self._users == 0:
                 handle, self._handle = self._handle, c_void_p()
-                _function("close")(handle)
+                _FUNCTIONS["close"](handle)

@@ -8,7 +8,7 @@ from typing import Any, Callable, Deque, Iterator, Optional
 from . import _green as green
 from . import _library as lib
 from ._changes import Change, changes_of
-from ._errors import InvalidArgument, Unimplemented, error_of
+from ._errors import InvalidArgument, error_of
 from ._requests import RAISES, Data, Request, Time, to_bytes, to_wait_ms
 from ._session import Session
 
@@ -28,13 +28,9 @@ def waits_of(timeout: Optional[Time]) -> Iterator[int]:
             return
 
 
-def _check_start(status: int) -> None:
-    if not status:
-        return
-    message = lib.message()
-    if message.startswith(b"the only flag for a watch"):  # of releases before 0.16
-        raise Unimplemented("this version of libwhale.so.0 has no with_expiry; update libwhale")
-    raise error_of(status, message)
+def _check(status: int) -> None:
+    if status:
+        raise error_of(status, lib.message())
 
 
 class Feed:
@@ -47,48 +43,43 @@ class Feed:
         self._handle = c_void_p()
         # It outlasts a Ctrl-C that arrives during the call which fills it.
         self._reply: Any = POINTER(lib.Changes)()
-        self._free = lib.later("free_changes")
-        self._close = lib.later("watch_close")
+        self._free = lib.free_changes
+        self._close = lib.watch_close
 
     def open(self, session: Session) -> None:
-        _check_start(lib.later("watch_open")(session.handle(), self._prefix, len(self._prefix),
-                                             self._flags, byref(self._handle)))
+        _check(lib.watch_open(session.handle(), self._prefix, len(self._prefix), self._flags,
+                              byref(self._handle)))
 
     def resume(self, session: Session, position: Data) -> None:
         """Waits for no server."""
         text = to_bytes(position)
         if b"\0" in text:  # the library would take zeros for no position
             raise InvalidArgument("this is not the position of a watch: it has a 0 byte")
-        _check_start(lib.later("watch_resume")(session.handle(), self._prefix, len(self._prefix),
-                                               self._flags, text, byref(self._handle)))
+        _check(lib.watch_resume(session.handle(), self._prefix, len(self._prefix), self._flags,
+                                text, byref(self._handle)))
 
     def position(self) -> str:
         unhandled = self._reply.contents.count if self._reply else len(self.pending)
         text = c_char_p()
-        status = lib.later("watch_position")(self._handle, unhandled, byref(text))
-        if status:
-            raise error_of(status, lib.message())
+        _check(lib.watch_position(self._handle, unhandled, byref(text)))
         return (text.value or b"").decode()
 
     def open_request(self) -> Request[None]:
         def start(client: Any, number: int) -> int:
-            _check_start(lib.later("start_watch")(client, self._prefix, len(self._prefix),
-                                                  self._flags, byref(self._handle), None, number))
-            return 0
+            return int(lib.start_watch(client, self._prefix, len(self._prefix), self._flags,
+                                       byref(self._handle), None, number))
         return lambda _: None, RAISES, start
 
     def wait_request(self, wait_ms: int) -> Request[None]:
         def start(_: Any, number: int) -> int:
-            return int(lib.later("start_watch_wait")(self._handle, wait_ms, None, number))
+            return int(lib.start_watch_wait(self._handle, wait_ms, None, number))
         return lambda _: None, RAISES, start
 
     def fetch(self, session: Session, wait_ms: int) -> None:
         session.handle()  # the watch is of no use without it
         if not self._reply:
-            status = lib.later("watch_next")(self._handle, wait_ms, byref(self._reply))
-            if status:
-                raise error_of(status, lib.message())
-        changes = deque(changes_of(self._reply.contents, bool(self._flags)).changes)
+            _check(lib.watch_next(self._handle, wait_ms, byref(self._reply)))
+        changes = deque(changes_of(self._reply.contents).changes)
         reply, self._reply, self.pending = self._reply, POINTER(lib.Changes)(), changes
         self._free(reply)
 
@@ -152,6 +143,6 @@ class Watch:
         if green.is_patched():
             self._run(self._feed.wait_request(wait_ms))
             wait_ms = 0
-        elif not lib.CAN_SHARE or threading.current_thread() is threading.main_thread():
+        elif threading.current_thread() is threading.main_thread():
             wait_ms = min(wait_ms, _SLICE_MS)  # other threads get no signals
         self._call(lambda session: self._feed.fetch(session, wait_ms))

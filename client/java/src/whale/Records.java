@@ -66,8 +66,8 @@ public final class Records {
 
   /**
    * Sets these fields atomically, and keeps the other fields and the TTL. No concurrent update is
-   * lost, whichever process or gateway makes it. From cluster version 17 on, an update of up to
-   * 1,024 fields takes one request, and has no conflicts.
+   * lost, whichever process or gateway makes it. An update of up to 1,024 fields takes one
+   * request, and has no conflicts.
    *
    * @return false if the key is absent. Then nothing is written
    * @throws WhaleException with {@link WhaleException.Code#ABORTED} if others have changed the
@@ -107,7 +107,6 @@ public final class Records {
     } catch (WhaleException failure) {
       switch (failure.code()) {
         case FAILED_PRECONDITION:
-        case UNIMPLEMENTED:
         // A full pool may still take the put, which stores no reply and is a few bytes shorter.
         case RESOURCE_EXHAUSTED:
           return false;
