@@ -16,8 +16,9 @@ namespace {
 std::string DisagreeingCoordinators(const proto::ServerReport& report) {
   const proto::CoordinatorProbe* first = nullptr;
   for (const proto::CoordinatorProbe& probe : report.coordinators()) {
-    // An older release gives no digest, which says nothing. One that refuses
-    // this server gives none either, but differs from all that accept it.
+    // A coordinator that has not replied yet has given no digest. One that
+    // refuses this server gives none either, but differs from all that accept
+    // it.
     const uint64_t digest = probe.access().tokens_digest();
     if (probe.is_silent() || (digest == 0 && !probe.refuses_token())) continue;
     if (first == nullptr) first = &probe;

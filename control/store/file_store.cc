@@ -167,7 +167,7 @@ absl::StatusOr<proto::StoredState> DecodeStateFile(std::string_view bytes) {
     return Damaged("it does not begin like one");
   }
   const uint32_t version = Get<uint32_t>(bytes, kMagic.size());
-  if (!SpokenVersions().Has(version)) {
+  if (!IsReadableVersion(version)) {
     return absl::UnimplementedError(
         WhyUnreadable("the configuration store", version));
   }

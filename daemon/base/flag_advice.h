@@ -14,24 +14,21 @@ namespace whale::daemon {
 inline std::string WithFlagAdvice(std::string_view message) {
   struct Advice {
     std::string_view cause;
-    std::string_view flag;  // a coordinator of 0.15.0 names it by itself
     std::string_view text;
   };
   static constexpr Advice kAdvice[] = {
-      {"a token is needed", "--token-file", "; give --token-file"},
-      {"the token is not known here", "--token-file",
+      {"a token is needed", "; give --token-file"},
+      {"the token is not known here",
        "; check --token-file against the coordinator's --tokens"},
-      {"TLS needs all three", "--tls-ca",
-       "; give --tls-ca, --tls-cert and --tls-key"},
-      {"is not of loopback", "--tls-ca",
+      {"TLS needs all three", "; give --tls-ca, --tls-cert and --tls-key"},
+      {"is not of loopback",
        "; give --tls-ca, --tls-cert and --tls-key, or --allow-plaintext"},
-      {"it may require TLS", "--tls-ca",
-       "; give --tls-ca, --tls-cert and --tls-key"},
+      {"it may require TLS", "; give --tls-ca, --tls-cert and --tls-key"},
   };
   std::string text(message);
   for (const Advice& advice : kAdvice) {
     if (text.find(advice.cause) != std::string::npos &&
-        text.find(advice.flag) == std::string::npos) {
+        text.find(advice.text) == std::string::npos) {
       text += advice.text;
     }
   }

@@ -186,7 +186,8 @@ absl::Status RunCoordinator(const CoordinatorOptions& options) {
            .on_call =
                [&callers](const control::CallRecord& record) {
                  callers.Add(record);
-               }}));
+               },
+           .on_failure = RequestStop}));
   WHALE_ASSIGN_OR_RETURN(
       auto http, StartHttp(options.http, server.get(), &metrics,
                            certificates.get(), &tokens, options.backup_record));
@@ -198,10 +199,15 @@ absl::Status RunCoordinator(const CoordinatorOptions& options) {
                     : absl::StrCat("http://", options.http.Text(), "/")},
        {"version", VersionText()}});
   const int signal = WaitForStop(ReopenLog);
-  Log(LogLevel::kInfo, "stopping", {{"signal", strsignal(signal)}});
+  if (const absl::Status failure = server->failure(); !failure.ok()) {
+    Log(LogLevel::kError, "stopping",
+        {{"why", std::string(failure.message())}});
+  } else {
+    Log(LogLevel::kInfo, "stopping", {{"signal", strsignal(signal)}});
+  }
   http.reset();
   server->Stop();
-  return absl::OkStatus();
+  return server->failure();
 }
 
 }  // namespace whale::daemon

@@ -24,6 +24,10 @@ from support.cluster import (  # noqa: E402
 WHALE = str(Path(sys.argv.pop(1)).resolve())
 SAMPLES = Path(__file__).resolve().parent / "samples"
 PORT = reserve_ports()
+# Every older cluster raises itself to this version when it opens.
+OLDEST_SPOKEN = 20
+# A sample's list has each TTL as it was written, at most so long before the list.
+MAKING_SECONDS = 600
 
 
 def records(lines, written_at=None):
@@ -43,6 +47,18 @@ def records(lines, written_at=None):
         result[field(record, "key")] = (field(record, "typed_value" if is_typed else "value"),
                                         bool(ttl_ms), is_typed)
     return result
+
+
+def expiries(lines, written_at):
+    """Returns the Unix times at which keys expire, by the keys."""
+    return {record["key"].encode() if "key" in record else base64.b64decode(record["key_base64"]):
+            written_at + record["ttl_ms"] / 1000
+            for record in map(json.loads, lines.splitlines()) if record.get("ttl_ms")}
+
+
+def versions(cluster):
+    status = cluster.status()
+    return {status["cluster_version"], *(server["pool_version"] for server in status["servers"])}
 
 
 class SamplesTest(unittest.TestCase):
@@ -70,6 +86,28 @@ class SamplesTest(unittest.TestCase):
         self.assertGreater(len(expected), 50)
         self.assertEqual(sorted(found), sorted(expected))
         self.assertEqual([k for k in found if found[k] != expected[k]], [])
+        listed = expiries(path.read_bytes(), path.stat().st_mtime)
+        for key, expiry in expiries(dump.stdout, time.time()).items():
+            self.assertAlmostEqual(expiry, listed[key], delta=MAKING_SECONDS, msg=key)
+
+    def open_whole(self, cluster, name):
+        """Starts the sample's cluster, and compares what it serves with its pools."""
+        before = time.time()
+        stored = self.dump_pools(cluster.pools()).stdout
+        earliest, latest = expiries(stored, before), expiries(stored, time.time())
+        cluster.start()
+        cluster.wait_until_served_by(1, 2, 3)
+        self.assertEqual(versions(cluster), {OLDEST_SPOKEN})
+        before = time.time()
+        dump = self.dump(cluster)
+        after = time.time()
+        self.assert_has(dump, name)
+        # Each dump has read the clock at some time while it ran.
+        remaining = expiries(dump.stdout, 0)
+        self.assertTrue(remaining)
+        for key, seconds in remaining.items():
+            self.assertGreater(after + seconds, earliest[key] - 1, key)
+            self.assertLess(before + seconds, latest[key] + 1, key)
 
     def dump_pools(self, pools, code=0):
         return run(WHALE, "dump", "--format", "json", "-",
@@ -129,9 +167,7 @@ class SamplesTest(unittest.TestCase):
     def serve(self, name, shards):
         cluster = self.unpack(name, shards)
         self.assert_has(self.dump_pools(cluster.pools()), name)
-        cluster.start()
-        cluster.wait_until_served_by(1, 2, 3)
-        self.assert_has(self.dump(cluster), name)
+        self.open_whole(cluster, name)
         # The old backups are continued, not begun again.
         backups = self.work / f"{name}-backup"
         summary = json.loads(cluster.tool("backup", "--json", backups).stdout)
@@ -151,6 +187,7 @@ class SamplesTest(unittest.TestCase):
                      lambda: len(cluster.status().get("servers", ())) == 3)
             cluster.tool("admin", "recover", "--confirm")
             cluster.wait_until_served_by(1, 2, 3)
+            self.assertEqual(versions(cluster), {OLDEST_SPOKEN})
             self.assert_has(self.dump(cluster), name)
             cluster.tool("put", "new", "write")
             cluster.stop_all()
@@ -167,12 +204,8 @@ class SamplesTest(unittest.TestCase):
         cluster.start()
         cluster.wait_until_served_by(1, 2, 3)
         self.assertRegex((cluster.directory / "log" / "1.log").read_text(),
-                         "--pool-bytes 130MiB is ignored.*admin raise-version")
+                         "--pool-bytes 130MiB is ignored.*restart it once more")
         self.assertLess(max(segments()), 16)
-        cluster.tool("admin", "raise-version")
-        wait_for("pools of the newest version", lambda: all(
-            server.get("pool_version", 0) >= 12
-            for server in cluster.status()["servers"]))
         cluster.stop_all()
         cluster.start()
         cluster.wait_until_served_by(1, 2, 3)
@@ -224,21 +257,23 @@ class SamplesTest(unittest.TestCase):
     def test_format19_is_served_raised_and_restored(self):
         self.serve_raise_and_restore(19)
 
+    def test_format20_is_served_raised_and_restored(self):
+        self.serve_raise_and_restore(20)
+
     def serve_raise_and_restore(self, version, patch=""):
         name = f"format{version}{patch}"
         cluster = self.unpack(name)
         cluster.coordinator_flags = cluster.server_flags = []
         run(WHALE, "dump", "--pool", ",".join(cluster.pools()), self.work / "pools.jsonl")
-        for raises in True, False:
-            cluster.start()
-            cluster.wait_until_served_by(1, 2, 3)
-            self.assert_has_with_volume(cluster, name)
-            if raises:
-                self.assertEqual(cluster.status()["cluster_version"], version)
-                cluster.tool("admin", "raise-version")
-                wait_for("the raise", lambda: all(
-                    server["pool_version"] > version for server in cluster.status()["servers"]))
-            cluster.stop_all()
+        self.open_whole(cluster, name)
+        self.assert_has_with_volume(cluster, name)
+        cluster.tool("admin", "raise-version")
+        wait_for("the raise", lambda: versions(cluster) == {OLDEST_SPOKEN + 1})
+        cluster.stop_all()
+        cluster.start()
+        cluster.wait_until_served_by(1, 2, 3)
+        self.assert_has_with_volume(cluster, name)
+        cluster.stop_all()
         for words in (("restore", self.work / "backup"), ("load", self.work / "pools.jsonl")):
             with Cluster(WHALE, self.work / words[0], PORT) as new:
                 new.start()

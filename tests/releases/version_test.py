@@ -28,7 +28,7 @@ RELEASE = f"{MAJOR}.{MINOR}.{PATCH}"
 
 class VersionTest(unittest.TestCase):
     def test_program_has_the_release_of_its_newest_cluster_version(self):
-        self.assertIn(f"whale {RELEASE} (speaks versions 11 to {MINOR},",
+        self.assertIn(f"whale {RELEASE} (speaks versions {MINOR - 1} to {MINOR},",
                       run(BUILD / "tools/whale", "--version").stdout.decode())
 
     def test_packages_agree(self):

@@ -4,7 +4,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/hash.h"
-#include "common/version.h"
 #include "logstore/lineage_message.h"
 
 namespace whale::control {
@@ -24,7 +23,6 @@ uint64_t IdOfLeader(const ClusterView& cluster) {
 
 void SetFirstEpochId(const proto::StoredState& state,
                      proto::StoredShard* first) {
-  if (state.cluster_version() < kVersion15) return;
   logstore::FillLineage(
       {{Epoch(first->epoch()), HashKey(state.cluster_uuid()) | 1,
         Lsn(first->start())}},
@@ -34,7 +32,6 @@ void SetFirstEpochId(const proto::StoredState& state,
 void SetNextEpochId(const ShardView& view, const Cut& cut,
                     proto::StoredShard* next) {
   const ClusterView& cluster = view.cluster;
-  if (cluster.stored.cluster_version() < kVersion15) return;
   logstore::Lineage lineage = logstore::LineageFrom(next->lineage());
   // Another branch may have used the numbers of abandoned changes.
   logstore::EpochId entry{Epoch(view.stored().epoch() + 1), IdOfLeader(cluster),

@@ -91,21 +91,5 @@ TEST(SpareSyncsTest, StatusWarnsIfAllBackupsMustBeMirrors) {
               HasSubstr("spares no disk in shard 0: with --mirrors 2"));
 }
 
-TEST(SpareSyncsTest, PolicyNeedsVersion20) {
-  FakeCluster forming(Majority());
-  forming.server_versions = kUpToVersion19;
-  FormOnDisks(&forming);
-  EXPECT_FALSE(forming.formed());
-  EXPECT_THAT(WarningsOf(forming), HasSubstr("needs version 20"));
-
-  FakeCluster old(WithShards(1));
-  old.server_versions = kUpToVersion19;
-  FormOnDisks(&old);
-  proto::SetPolicyRequest request = Setting("syncs_majority");
-  request.mutable_policy()->set_syncs_majority(true);
-  EXPECT_THAT(std::string(old.Ask(PlanPolicy, request).status().message()),
-              HasSubstr("needs cluster version 20"));
-}
-
 }  // namespace
 }  // namespace whale::control::lagging_logs_test

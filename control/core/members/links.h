@@ -34,7 +34,7 @@ bool ShouldRestartForLinks(const ShardView& view, const Change& change);
 bool HasLinkFault(const ShardView& view, uint32_t server);
 
 // Returns true if all fit members have connections to the present process of
-// `server`. Always true below version 14, whose servers may not report that.
+// `server`.
 bool IsReachedByMembers(const ShardView& view, uint32_t server);
 
 // Returns true if no link between the servers that the plan has the shard on is

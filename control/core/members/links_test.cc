@@ -70,8 +70,8 @@ TEST_F(LinksTest, ServerThatIsCutOffAgainAndAgainWaitsLongerEachTime) {
   EXPECT_THAT(Members(), ElementsAre(1, 2, 3));
 }
 
-// They say only for which connections they wait before they serve.
-TEST_F(LinksTest, ServersOfEarlierReleasesGetTheUnreachableOneExcluded) {
+// The members report no link fault, only the connections that they wait for.
+TEST_F(LinksTest, ServerThatHoldsTheActivationUpIsExcluded) {
   cluster_.Restart(3);
   for (int round = 0; round < 100 && !cluster_.server(2).deaf; ++round) {
     cluster_.Advance(100 * kMs);

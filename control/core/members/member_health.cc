@@ -6,7 +6,6 @@
 #include "control/core/health/suspicions.h"
 #include "control/core/logs/lone_source.h"
 #include "control/core/members/second_member.h"
-#include "control/core/state/mode.h"
 #include "control/core/view/facts.h"
 
 namespace whale::control {
@@ -63,10 +62,9 @@ MemberHealth HealthOf(const ShardView& view, uint32_t server) {
     health.cause = OwnCause(view, server);
     health.may_exclude = !health.is_fit() && LeaseIsOver(view, server);
   }
-  const bool rests =
-      suspect.recovers_from != Cause::kNone &&
-      FailsOverFast(view.cluster.stored, view.stored().policy()) &&
-      CanSpare(view, server, Cause::kSlow);
+  const bool rests = suspect.recovers_from != Cause::kNone &&
+                     !view.stored().policy().waits_for_lease() &&
+                     CanSpare(view, server, Cause::kSlow);
   health.may_join_at_ns = std::max({PausedUntilNs(state.change_pauses, server),
                                     PausedUntilNs(state.damage_pauses, server),
                                     PausedUntilNs(state.link_pauses, server),

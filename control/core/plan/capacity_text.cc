@@ -10,7 +10,6 @@
 #include "common/hash_range.h"
 #include "common/unit_text.h"
 #include "common/units.h"
-#include "common/version.h"
 #include "control/core/state/workers.h"
 
 namespace whale::control {
@@ -72,9 +71,6 @@ std::string CapacityAdvice(const proto::StoredState& plan,
     if (replica.ClusterFreeBytes() <= soon_bytes) full.insert(replica.server);
   }
   std::string advice = absl::StrCat(
-      plan.cluster_version() < kVersion12
-          ? "after `whale admin raise-version`, "
-          : "",
       "restart ", NamedServers(full), " with a larger --pool-bytes",
       full.size() == 1 ? "" : ", one at a time", ", or see what ");
   // Smaller shards let servers with free space take a part of the load.

@@ -193,8 +193,6 @@ TEST_F(SetReplicasTest, RefusesInSomeStatesUnlessNothingChanges) {
     EXPECT_EQ(RefusalWith(state, 3), "OK");
     state = cluster_->stored();
   };
-  state.set_cluster_version(kVersion15);
-  expect("raise-version");
   state.mutable_split();
   expect("a split");
   state.mutable_shards(0)->mutable_fork();

@@ -37,8 +37,8 @@ void TakeNewestEpoch(const std::vector<SealedMember>& reports,
   shard.set_committed(std::min(committed, shard.start()));
 }
 
-// Below version 15, a log that was found after a restart may be a learner's:
-// the cut lets no such log count against a longer one.
+// Pools below version 15 do not mark an unfinished copy, so their log may be a
+// learner's. The cut lets no such log count against a longer one.
 bool MayBeMember(const proto::ShardReport& report,
                  const RebuiltShard& rebuilt) {
   const uint64_t epoch = rebuilt.shard.epoch();

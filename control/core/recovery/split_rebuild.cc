@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "common/version.h"
 #include "proto/shard_counts.h"
 
 namespace whale::control {
@@ -61,10 +60,6 @@ void RebuildSplits(const proto::StoredState& old,
   }
   state->set_shard_count(counts.named);
   SetShardCounts(counts, state);
-  if (counts.was_split()) {
-    state->set_oldest_client_version(
-        std::max(state->oldest_client_version(), kVersion12));
-  }
   const uint64_t epoch = HighestEpochOf(counts.named, old, pools);
   state->set_canceled_epoch(epoch == 0 ? 0 : epoch + kChildEpochsSkipped);
   state->clear_split();

@@ -9,11 +9,11 @@
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "common/status_macros.h"
-#include "common/version.h"
 #include "control/core/plan/balance.h"
 #include "control/core/split/split_space.h"
 #include "control/core/state/workers.h"
 #include "control/core/state/zones.h"
+#include "control/core/view/cluster_version.h"
 #include "logstore/pool_shares.h"
 #include "proto/shard_counts.h"
 
@@ -125,12 +125,6 @@ absl::Status CheckNumber(uint32_t shards, const proto::StoredState& state) {
 }
 
 absl::Status CheckFormat(const proto::StoredState& state) {
-  if (state.cluster_version() < kVersion12) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("a split needs cluster version ", kVersion12,
-                     ", and the cluster has version ", state.cluster_version(),
-                     ": upgrade it, and run `whale admin raise-version`"));
-  }
   if (logstore::AreaFitsSegment(state.segment_bytes(), state.ring_slots())) {
     return absl::OkStatus();
   }
@@ -141,31 +135,14 @@ absl::Status CheckFormat(const proto::StoredState& state) {
 }
 
 absl::Status CheckConsent(const proto::SplitRequest& request,
-                          const ClusterView& cluster) {
-  const proto::StoredState& state = cluster.wanted;
-  std::string needed;
-  if (state.oldest_client_version() < kVersion12 &&
-      !request.end_old_clients()) {
-    uint32_t connected = 0;
-    for (const auto& [id, server] : cluster.registry.servers()) {
-      connected = std::max(connected, server.report.old_clients());
-    }
-    needed = absl::StrCat(
-        "clients and gateways below version ", kVersion12,
-        " are refused after a split (", connected,
-        " connected now; others may connect later), and readers of changes "
-        "need `follows_splits`: upgrade them, then add --end-old-clients");
+                          const proto::StoredState& state) {
+  if (state.shard_count() > 1 || state.key_tags() || request.end_atomicity()) {
+    return absl::OkStatus();
   }
-  if (state.shard_count() == 1 && !state.key_tags() &&
-      !request.end_atomicity()) {
-    absl::StrAppend(
-        &needed, needed.empty() ? "" : ". Also, ",
-        "this cluster has one shard and no key tags, so after a split batches "
-        "of several keys are refused, and MULTI, MSET and RENAME are no longer "
-        "atomic: add --end-atomicity to accept that");
-  }
-  return needed.empty() ? absl::OkStatus()
-                        : absl::FailedPreconditionError(needed);
+  return absl::FailedPreconditionError(
+      "this cluster has one shard and no key tags, so after a split batches "
+      "of several keys are refused, and MULTI, MSET and RENAME are no longer "
+      "atomic: add --end-atomicity to accept that");
 }
 
 }  // namespace
@@ -222,12 +199,15 @@ absl::StatusOr<std::string> PlanSplit(const proto::SplitRequest& request,
     return absl::FailedPreconditionError(space.message());
   }
   WHALE_RETURN_IF_ERROR(space);
-  WHALE_RETURN_IF_ERROR(CheckConsent(request, cluster));
+  WHALE_RETURN_IF_ERROR(CheckConsent(request, *state));
   state->clear_split_failure();
   state->mutable_split()->set_target_shards(shards);
   state->mutable_split()->set_child(state->shard_count());
   return absl::StrCat("the cluster splits from ", state->shard_count(), " to ",
-                      shards, " shards, one at a time");
+                      shards, " shards, one at a time",
+                      request.end_old_clients()
+                          ? PlanOldClients(/*end_old_clients=*/true, state)
+                          : "");
 }
 
 absl::StatusOr<ServerList> PlaceChild(const ClusterView& cluster) {

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "common/ids.h"
@@ -42,6 +43,9 @@ struct Effects {
   std::optional<StoreState> store;
   std::vector<TicketIssued> tickets;
   std::vector<std::string> warnings;  // for the log
+  // The core has resigned, and a coordinator of this release must not lead
+  // again. Its process exits with this message.
+  std::optional<std::string> exit_message;
 };
 
 }  // namespace whale::control

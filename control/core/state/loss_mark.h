@@ -1,10 +1,9 @@
 // The cluster's loss mark: a number that grows when acknowledged writes may
 // have been lost, and only then (protocol, section 8, "The loss mark").
 //
-// Volumes store it, and report data loss once it is higher. Clients of all
-// releases compute it as the sum of the map's `lost_epoch`s. Servers keep it
-// for a recovery of the store: in memory, and from version 13 on in their
-// pools.
+// Volumes store it, and report data loss once it is higher. Clients compute
+// it as the sum of the map's `lost_epoch`s. Servers keep it in their pools, for
+// a recovery of the store. Pools below version 13 have none.
 //
 // Thread-safety: pure functions.
 #ifndef WHALE_CONTROL_CORE_STATE_LOSS_MARK_H_

@@ -2,7 +2,6 @@
 
 #include <optional>
 
-#include "common/version.h"
 #include "control/core/state/policy.h"
 #include "control/core/testing/fake_cluster.h"
 #include "gmock/gmock.h"
@@ -16,15 +15,14 @@ using ::testing::IsEmpty;
 
 class LossMark : public ::testing::Test {
  protected:
-  LossMark() {
-    cluster_.Form();
-    SetPoolVersion(kVersion13);
-  }
+  LossMark() { cluster_.Form(); }
   void TearDown() override { EXPECT_THAT(cluster_.Violations(), IsEmpty()); }
 
-  void SetPoolVersion(uint32_t version) {
+  // As version 12 has left them.
+  void MakePoolsOld() {
     for (uint32_t id = 1; id <= 3; ++id) {
-      cluster_.server(id).base.set_pool_version(version);
+      cluster_.server(id).base.set_pool_version(12);
+      cluster_.server(id).base.clear_loss_mark();
     }
   }
   // As clients compute it.
@@ -92,25 +90,25 @@ TEST_F(LossMark, SurvivesEachRecoveryAndGrowsWithTheNextLoss) {
 }
 
 TEST_F(LossMark, RunningServersOfVersion12RememberIt) {
-  SetPoolVersion(kVersion12);
   LoseShard(1);
   const uint64_t mark = Mark();
+  MakePoolsOld();
   cluster_.PutStoreBack(std::nullopt);
   Recover();
   EXPECT_EQ(Mark(), mark);
 }
 
 TEST_F(LossMark, PoolsOfVersion12ShowThatThereWasALoss) {
-  SetPoolVersion(kVersion12);
   LoseShard(1);
   const uint64_t mark = Mark();
+  MakePoolsOld();
   RestartWithStore(std::nullopt);
   Recover();
   EXPECT_GE(Mark(), mark);
 }
 
 TEST_F(LossMark, PoolsOfVersion12WithoutALossKeepZero) {
-  SetPoolVersion(kVersion12);
+  MakePoolsOld();
   RestartWithStore(std::nullopt);
   Recover();
   EXPECT_EQ(Mark(), 0U);

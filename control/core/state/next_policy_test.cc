@@ -11,10 +11,9 @@ namespace {
 using ::testing::HasSubstr;
 
 // Only server 1 of three is left.
-class NextPolicyTest : public ::testing::TestWithParam<VersionRange> {
+class NextPolicyTest : public ::testing::Test {
  protected:
   void SetUp() override {
-    cluster_.server_versions = GetParam();
     cluster_.Form();
     cluster_.Kill(2);
     cluster_.Kill(3);
@@ -46,7 +45,7 @@ class NextPolicyTest : public ::testing::TestWithParam<VersionRange> {
   FakeCluster cluster_{WithShards(1)};
 };
 
-TEST_P(NextPolicyTest, MinReplicasRisesWithTheMembers) {
+TEST_F(NextPolicyTest, MinReplicasRisesWithTheMembers) {
   const uint64_t epoch = Shard().epoch();
   EXPECT_THAT(Ask(MinReplicas(3)).reason(), HasSubstr("1 instead of the 3"));
   EXPECT_THAT(cluster_.Status().warnings(),
@@ -63,7 +62,7 @@ TEST_P(NextPolicyTest, MinReplicasRisesWithTheMembers) {
   EXPECT_THAT(cluster_.Status().warnings(), ::testing::IsEmpty());
 }
 
-TEST_P(NextPolicyTest, OtherSettingsDoNotWait) {
+TEST_F(NextPolicyTest, OtherSettingsDoNotWait) {
   Ask(MinReplicas(2));
   proto::SetPolicyRequest window;
   window.add_fields("window_bytes");
@@ -73,7 +72,7 @@ TEST_P(NextPolicyTest, OtherSettingsDoNotWait) {
   EXPECT_EQ(PlannedPolicy(Shard()).min_replicas(), 2U);
 }
 
-TEST_P(NextPolicyTest, ConfigurationOfAnOlderReleaseIsCorrected) {
+TEST_F(NextPolicyTest, ConfigurationOfAnOlderReleaseIsCorrected) {
   proto::StoredState old = cluster_.stored();
   old.mutable_shards(0)->mutable_policy()->set_min_replicas(2);
   cluster_.PutStoreBack(old);
@@ -81,9 +80,6 @@ TEST_P(NextPolicyTest, ConfigurationOfAnOlderReleaseIsCorrected) {
   EXPECT_EQ(Shard().policy().min_replicas(), 1U);
   EXPECT_TRUE(cluster_.AllActive());
 }
-
-INSTANTIATE_TEST_SUITE_P(Versions, NextPolicyTest,
-                         ::testing::Values(kOnlyVersion11, kReleaseVersions));
 
 }  // namespace
 }  // namespace whale::control::next_policy_test

@@ -226,22 +226,6 @@ absl::StatusOr<proto::Policy> Requested(const proto::SetPolicyRequest& request,
     policy.set_by_value_max_bytes(ByValueMaxBytesOf(state.fabric()));
   }
   WHALE_RETURN_IF_ERROR(CheckPolicy(policy, state.replicas()));
-  if (policy.confirms_reads() && state.cluster_version() < kVersion14) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "--reads confirmed needs cluster version ", kVersion14,
-        ", because an older server would still read by its lease. This cluster "
-        "has version ",
-        state.cluster_version(),
-        ": upgrade all servers, then run `whale admin raise-version`"));
-  }
-  if (policy.syncs_majority() && state.cluster_version() < kVersion20) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "--syncs majority needs cluster version ", kVersion20,
-        ", because an older release would take a lagging disk for a complete "
-        "one. This cluster has version ",
-        state.cluster_version(),
-        ": upgrade all servers, then run `whale admin raise-version`"));
-  }
   return policy;
 }
 

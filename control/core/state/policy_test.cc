@@ -80,7 +80,7 @@ TEST(Policy, RequestWithFieldsLeavesTheOthersOfEachShard) {
 
   request.add_fields("colour");
   EXPECT_TRUE(absl::IsInvalidArgument(PlanPolicy(request, &state).status()));
-  request.clear_fields();  // a whole policy, as earlier releases send it
+  request.clear_fields();  // a whole policy
   ASSERT_TRUE(PlanPolicy(request, &state).ok());
   EXPECT_FALSE(state.shards(0).next_policy().evicts());
   EXPECT_EQ(state.shards(1).next_policy().mirrors(), 0u);

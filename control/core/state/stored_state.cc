@@ -109,7 +109,7 @@ std::optional<std::string> WhySplitsContradict(
 }  // namespace
 
 absl::Status CheckStoredState(const proto::StoredState& state) {
-  if (!SpokenVersions().Has(state.cluster_version())) {
+  if (!IsReadableVersion(state.cluster_version())) {
     return absl::UnimplementedError(
         WhyUnreadable("the configuration store", state.cluster_version()));
   }

@@ -30,16 +30,13 @@ TEST(Status, WarnsBeforeLiveDataFillsAPool) {
                                     "pool of server 2")));
 }
 
-TEST(Status, DemandsTheFlagForReplicasOnlyWhilePoolsLackTheNumber) {
+TEST(Status, DemandsNoFlagForAChangedNumberOfReplicas) {
   proto::StoredState stored;
   stored.set_replicas(5);
   stored.set_shard_count(3);
-  for (const uint32_t version : {15, 16}) {
-    stored.set_cluster_version(version);
-    proto::ClusterStatus status;
-    AddWarnings(Registry(), WithShards(3), &stored, 1, 0, &status);
-    EXPECT_EQ(status.warnings_size(), version == 15 ? 1 : 0);
-  }
+  proto::ClusterStatus status;
+  AddWarnings(Registry(), WithShards(3), &stored, 1, 0, &status);
+  EXPECT_EQ(status.warnings_size(), 0);
 }
 
 TEST(Status, NamesTheServerThatCleaningWaitsFor) {

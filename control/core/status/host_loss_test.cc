@@ -142,9 +142,9 @@ TEST_F(HostLossTest, AddressesOfOneProcessOrMachineCountOnce) {
   EXPECT_THAT(WhyNot(), HasSubstr("without host1, server 2 is not known"));
 }
 
-TEST_F(HostLossTest, NothingIsPromisedOfOlderReleases) {
+TEST_F(HostLossTest, NothingIsPromisedBeforeTheCoordinatorsHaveReplied) {
   for (auto& probe : Probes()) probe.clear_access();
-  EXPECT_THAT(WhyNot(), HasSubstr("older releases"));
+  EXPECT_THAT(WhyNot(), HasSubstr("have not said"));
 }
 
 TEST_F(HostLossTest, StoreMustAcceptWrites) {

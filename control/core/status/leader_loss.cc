@@ -126,8 +126,7 @@ std::string WhyLeaderNeedsAHost(const proto::ControlPlane& plane,
                                 const LiveReports& reports) {
   const ReachedCoordinators reached = FindReached(plane, reports);
   if (reached.empty()) {
-    return "the servers have not said which coordinators they reach (older "
-           "releases do not)";
+    return "the servers have not said which coordinators they reach";
   }
   for (const LostHost& lost : PossibleLosses(plane, reached)) {
     std::string why = WhyNoLeaderWithout(lost, plane, reached, reports);

@@ -25,55 +25,23 @@ bool IsGatewayAt(const proto::GatewayReport& report, const std::string& entry) {
   return own.ok() && is_entry(HostPort{report.host(), own->port}.Text());
 }
 
-// A sidecar on loopback, or a gateway on another port, is not the listed one.
-bool MayBeGatewayAt(const proto::GatewayReport& report,
-                    const std::string& entry) {
-  const auto own = ParseHostPort(report.address());
-  const auto listed = ParseHostPort(entry);
-  return own.ok() && listed.ok() && own->port == listed->port &&
-         (!IsLoopbackHost(own->host) || IsLoopbackHost(listed->host));
-}
-
 }  // namespace
 
 void FindSilentGateways(const std::vector<const proto::GatewayReport*>& reports,
                         proto::ListedGateways* listed) {
   std::set<std::string> silent(listed->addresses().begin(),
                                listed->addresses().end());
-  std::vector<const proto::GatewayReport*> nameless;
   for (const proto::GatewayReport* report : reports) {
-    bool is_listed = false;
-    for (const std::string& entry : listed->addresses()) {
-      if (!IsGatewayAt(*report, entry)) continue;
-      is_listed = true;
-      silent.erase(entry);
-    }
-    if (!is_listed && !report->has_is_ready()) nameless.push_back(report);
+    std::erase_if(silent, [report](const std::string& entry) {
+      return IsGatewayAt(*report, entry);
+    });
   }
-  // Each of them stands for at most one entry.
-  std::set<std::string> uncovered = silent;
-  for (const proto::GatewayReport* report : nameless) {
-    const auto entry =
-        std::ranges::find_if(uncovered, [report](const std::string& one) {
-          return MayBeGatewayAt(*report, one);
-        });
-    if (entry != uncovered.end()) uncovered.erase(entry);
-  }
-  listed->clear_silent();
-  listed->clear_trouble();
-  if (!uncovered.empty()) {
-    listed->mutable_silent()->Add(silent.begin(), silent.end());
-  }
-  if (uncovered == silent) return;
-  listed->set_trouble(absl::StrCat(
-      "the gateways at ", absl::StrJoin(silent, ", "),
-      " are only counted, because those of an older release give no names"));
+  listed->mutable_silent()->Assign(silent.begin(), silent.end());
 }
 
 std::string SilentGatewaysText(const proto::ListedGateways& listed) {
   WHALE_CHECK(!listed.silent().empty());
   return absl::StrCat(
-      listed.trouble().empty() ? "" : "some of ",
       listed.silent_size() == 1 ? "the gateway at " : "the gateways at ",
       absl::StrJoin(listed.silent(), ", "));
 }

@@ -14,9 +14,7 @@
 
 namespace whale::control {
 
-// Sets `silent` and `trouble` for the addresses in `listed`. Gateways of 0.16.0
-// do not say which entry they are, so some can only be counted. Then `trouble`
-// says so, and if they are too few, `silent` has all entries in question.
+// Sets `silent` to the addresses in `listed` that no report is from.
 void FindSilentGateways(const std::vector<const proto::GatewayReport*>& reports,
                         proto::ListedGateways* listed);
 

@@ -85,31 +85,12 @@ TEST_F(MissingServicesTest, GatewayMustBeReadyAndHeardLately) {
 TEST_F(MissingServicesTest, UnlistedGatewayReplacesNoListedOne) {
   Gateway(1)->clear_names();
   EXPECT_THAT(Found().missing, ElementsAre(HasSubstr("at host2:6379")));
-  Gateway(1)->clear_is_ready();
-  for (const char* address : {"127.0.0.1:6379", "0.0.0.0:6380"}) {
-    Gateway(1)->set_address(address);
-    EXPECT_THAT(Found().missing, ElementsAre(HasSubstr("at host2:6379")));
-  }
 }
 
-TEST_F(MissingServicesTest, OlderGatewaysAreFoundByHostNameOrCounted) {
-  for (const int at : {0, 1}) {
-    Gateway(at)->clear_names();
-    Gateway(at)->clear_is_ready();
-  }
-  EXPECT_THAT(Found().missing, IsEmpty());
-  EXPECT_THAT(Found().unchecked, ElementsAre(HasSubstr("only counted")));
-  status_.mutable_gateways()->RemoveLast();
-  EXPECT_THAT(Found().missing, ElementsAre(HasSubstr("some of the gateways")));
+TEST_F(MissingServicesTest, GatewayWithoutNamesIsFoundByItsHostName) {
+  Gateway(0)->clear_names();
   Gateway(0)->set_host("HOST1");
-  EXPECT_THAT(Found().missing, ElementsAre(HasSubstr("gateway at host2:6379")));
-}
-
-TEST_F(MissingServicesTest, SaysWhatAnOlderLeaderDoesNotKnow) {
-  status_.clear_listed_gateways();
-  plane_->mutable_store_members(0)->set_alive(false);
-  EXPECT_THAT(Found().missing, ElementsAre("the etcd member host1"));
-  EXPECT_THAT(Found().unchecked, ElementsAre(HasSubstr("run on vm1, vm2")));
+  EXPECT_THAT(Found().missing, IsEmpty());
 }
 
 }  // namespace

@@ -76,15 +76,12 @@ bool FakeServer::Obey(const proto::Directive& directive) {
     return false;
   }
   *base.mutable_witness() = directive.witness();
-  if (base.pool_version() >= kVersion13) {
-    base.set_loss_mark(
-        std::max(base.loss_mark(), directive.witness().loss_mark()));
-  }
-  if (directive.version() >= kVersion16) {
-    base.set_pool_replicas(NextPoolReplicas(
-        base.pool_replicas(), directive,
-        [this](uint32_t shard) { return shards_[shard].epoch() != 0; }));
-  }
+  base.set_loss_mark(
+      std::max(base.loss_mark(), directive.witness().loss_mark()));
+  base.set_pool_replicas(NextPoolReplicas(
+      base.pool_replicas(), directive,
+      [this](uint32_t shard) { return shards_[shard].epoch() != 0; }));
+  base.set_pool_version(std::max(base.pool_version(), directive.version()));
   const bool fresh = base.cluster_uuid().empty();
   base.set_cluster_uuid(directive.cluster_uuid());
   base.set_shard_count(directive.shard_count());

@@ -42,7 +42,7 @@ void CheckLoadable(proto::StoredState state) {
   WHALE_CHECK_MSG(written_state.ok(), written_state.ToString().c_str());
 }
 
-// Older releases may have stored such a configuration, so only new ones count.
+// An old store may have such a configuration, so only new ones count.
 void CheckMinReplicas(const proto::StoredState& stored,
                       const proto::StoredState& written) {
   for (int s = 0; s < written.shards_size(); ++s) {

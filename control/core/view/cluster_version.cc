@@ -60,13 +60,15 @@ std::string WhyNotOfVersion(const proto::ServerReport& report,
   const VersionRange versions = VersionsOf(report);
   VersionRange needed = own;
   if (state != nullptr) {
-    needed = {state->cluster_version(), state->cluster_version()};
+    // An old cluster is raised before any server takes part.
+    const uint32_t version = std::max(state->cluster_version(), own.oldest);
+    needed = {version, version};
   }
   if (versions.oldest <= needed.newest && needed.oldest <= versions.newest) {
     return "";
   }
   return WhyNoCommonVersion(absl::StrCat("server ", report.server_id()),
-                            versions, "the cluster", needed);
+                            versions, kTheCluster, needed);
 }
 
 uint32_t NewestForAll(const VersionRange& own, const Registry& registry) {
@@ -120,20 +122,20 @@ absl::StatusOr<std::string> PlanVersion(
 }
 
 std::string PlanOldClients(bool end_old_clients, proto::StoredState* state) {
-  // No client of version 11 knows where such a cluster has its keys.
-  if ((state->key_tags() || state->has_shard_counts()) && !end_old_clients) {
-    const bool were_refused = state->oldest_client_version() > kVersion12;
-    state->set_oldest_client_version(kVersion12);
-    return were_refused ? "; clients of version 12 are served again" : "";
-  }
-  const bool were_refused = state->oldest_client_version() != 0;
+  const bool were_refused =
+      state->oldest_client_version() > kReleaseVersions.oldest;
   state->set_oldest_client_version(end_old_clients ? state->cluster_version()
-                                                   : 0);
+                                                   : kReleaseVersions.oldest);
   if (end_old_clients) {
     return absl::StrCat("; clients that do not speak version ",
                         state->cluster_version(), " are refused");
   }
   return were_refused ? "; clients of older versions are served again" : "";
+}
+
+void RefuseUnsupportedClients(proto::StoredState* state) {
+  state->set_oldest_client_version(
+      std::max(state->oldest_client_version(), kReleaseVersions.oldest));
 }
 
 }  // namespace whale::control

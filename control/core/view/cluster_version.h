@@ -46,6 +46,11 @@ absl::StatusOr<std::string> PlanVersion(
 // the reply to the operator; empty if old clients are served as before.
 std::string PlanOldClients(bool end_old_clients, proto::StoredState* state);
 
+// Servers of the last release would admit clients that this release refuses,
+// and that know nothing of key tags or splits. Call it for a state that may
+// have either.
+void RefuseUnsupportedClients(proto::StoredState* state);
+
 }  // namespace whale::control
 
 #endif  // WHALE_CONTROL_CORE_VIEW_CLUSTER_VERSION_H_

@@ -17,14 +17,14 @@ namespace {
 using ::testing::AllOf;
 using ::testing::HasSubstr;
 
-constexpr uint32_t kPresent = kOnlyVersion11.newest;
+constexpr uint32_t kPresent = kReleaseVersions.oldest;
 constexpr uint32_t kNewest = kReleaseVersions.newest;
 
 class ClusterVersion : public ::testing::Test {
  protected:
   ClusterVersion() {
     cluster_.emplace(WithShards(1));
-    cluster().server_versions = kOnlyVersion11;
+    cluster().server_versions = kOnlyVersion20;
     cluster().Form();
   }
 
@@ -85,7 +85,7 @@ TEST_F(ClusterVersion, IsRaisedOnceAllServersSpeakTheNewOne) {
 TEST_F(ClusterVersion, OldClientsAreRefusedOnlyWhileTheOperatorWantsIt) {
   Upgrade(1);
   ExpectRefused(Raise({}, /*end_old_clients=*/true), "is not spoken by");
-  EXPECT_EQ(cluster().stored().oldest_client_version(), 0u);
+  EXPECT_EQ(cluster().stored().oldest_client_version(), kPresent);
   Upgrade(2);
   Upgrade(3);
   ASSERT_TRUE(Raise().ok());
@@ -97,14 +97,32 @@ TEST_F(ClusterVersion, OldClientsAreRefusedOnlyWhileTheOperatorWantsIt) {
   EXPECT_EQ(cluster().directive(1).oldest_client_version(), kNewest);
   EXPECT_THAT(Raise().value_or(""), HasSubstr("served again"));
   EXPECT_EQ(cluster().core().map().oldest_version(), kPresent);
-  EXPECT_EQ(cluster().directive(1).oldest_client_version(), 0u);
+  EXPECT_EQ(cluster().directive(1).oldest_client_version(), kPresent);
 }
 
-TEST(NewCluster, HasTheNewestVersionAndServesClientsOfVersion11) {
+TEST(NewCluster, HasTheNewestVersionAndServesClientsOfTheLastRelease) {
   FakeCluster cluster(WithShards(1));
   cluster.Form();
   EXPECT_EQ(cluster.core().map().cluster_version(), kNewest);
-  EXPECT_EQ(cluster.core().map().oldest_version(), 11u);
+  EXPECT_EQ(cluster.core().map().oldest_version(), kPresent);
+}
+
+TEST(NewCluster, SplitRefusesClientsOfTheLastReleaseOnlyOnRequest) {
+  for (const bool end_old_clients : {false, true}) {
+    FakeCluster cluster(WithShards(2));
+    for (const uint32_t id : {1, 2, 3}) {
+      cluster.AddServer(id).base.set_pool_segments(1000);
+    }
+    cluster.Rounds(3);
+    proto::SplitRequest request;
+    request.set_shards(3);
+    request.set_end_old_clients(end_old_clients);
+    Effects effects;
+    ASSERT_EQ(cluster.core().Split(request, cluster.now_ns, &effects).status(),
+              absl::OkStatus());
+    EXPECT_EQ(cluster.core().state().wanted().oldest_client_version(),
+              end_old_clients ? kNewest : kPresent);
+  }
 }
 
 TEST_F(ClusterVersion, ServerThatIsAwayMayBeOld) {

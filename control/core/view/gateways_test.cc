@@ -36,7 +36,7 @@ TEST(GatewaysTest, GatewayIsShownUntilItLeavesOrIsSilent) {
   EXPECT_EQ(StatusAt(gateways, Gateways::kMaxSilenceNs).gateways_size(), 0);
 }
 
-TEST(GatewaysTest, NamesAreBoundedAndAnOlderReleaseStaysRecognizable) {
+TEST(GatewaysTest, NamesAreBounded) {
   Gateways gateways;
   proto::GatewayReport report = ReportOf(1);
   for (int i = 0; i < 100; ++i) report.add_names(std::string(1000, 'n'));
@@ -44,7 +44,6 @@ TEST(GatewaysTest, NamesAreBoundedAndAnOlderReleaseStaysRecognizable) {
   report = StatusAt(gateways, 0).gateways(0).report();
   ASSERT_EQ(report.names_size(), 4);
   EXPECT_EQ(report.names(0).size(), 260u);
-  EXPECT_FALSE(report.has_is_ready());
 }
 
 TEST(GatewaysTest, FloodOfLargeReportsIsBounded) {

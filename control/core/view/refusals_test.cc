@@ -77,7 +77,7 @@ TEST_F(Refusals, ServerThatIsTooOldOrTooNewForTheCluster) {
   EXPECT_THAT(Told(with(present - 2, present - 1)),
               HasSubstr("upgrade server 2 to a release"));
   EXPECT_THAT(Told(with(present + 1, present + 2)),
-              HasSubstr("upgrade the cluster to a release"));
+              HasSubstr("whale admin raise-version"));
   EXPECT_EQ(Told(with(present, present + 1)), "");
 }
 

@@ -25,8 +25,7 @@ function createGateway() {
                        host, load, refused, refusals);
   const update = ({gateway, rate}) => {
     const silent = gateway.report_age_us > SILENT_US;
-    // An older gateway does not say whether it is ready.
-    const unready = gateway.ready === false;
+    const unready = !gateway.ready;
     node.classList.toggle('away', silent || unready);
     setText(name, gateway.address);
     setText(state, silent ? 'silent' : unready ? 'not ready' : 'alive');
@@ -49,14 +48,12 @@ function createSilent({address}) {
       'li', {class: 'away'},
       element('div', {class: 'head'}, element('h3', {}, address), state),
       element('p', {class: 'dim'}, 'listed in sentinel-peers'));
-  return {node, update: ({sure}) => setText(state, sure ? 'silent' : 'may be silent')};
+  return {node, update: () => setText(state, 'silent')};
 }
 
 export function showGateways(list, status, rates) {
-  // An open page outlives a rollback of its coordinator.
-  const {silent = [], trouble} = status.listed_gateways ?? {};
   const items = [
-    ...silent.map((address) => ({address, sure: !trouble})),
+    ...status.listed_gateways.silent.map((address) => ({address})),
     ...status.gateways.map((gateway) => ({gateway, rate: rates.commands(gateway.id)})),
   ];
   showList(list, items, (item) => item.address ?? item.gateway.id,
