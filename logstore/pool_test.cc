@@ -254,8 +254,8 @@ TEST(PoolTest, RaisedVersionIsKeptAndOldProgramsRefuseThePool) {
 }
 
 TEST(PoolTest, OldPoolOpensWithoutAChange) {
-  for (uint32_t version = kOldestStoredVersion; version < kVersion20;
-       ++version) {
+  for (uint32_t version = kOldestStoredVersion;
+       version < kReleaseVersions.oldest; ++version) {
     TestPool test;
     test.pool = ReopenAsOld(*test.pool, version);
     const std::byte* const base = test.memory.base();
