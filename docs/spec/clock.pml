@@ -279,7 +279,7 @@ proctype Shard() {
        ordered[0] = ORDERED;
        cut_at(1);
        start = 1;
-       EACH(i) { count[i] = server[i]; runs[i] = member[i] }
+       EACH(i) { count[i] = member[i] * server[i]; runs[i] = member[i] }
        put_at = 0
      }
 #ifdef CHILD_ORDERS_TIME
