@@ -81,7 +81,7 @@ class SalvageTest : public testing::Test {
     state.announced = state.durable = state.committed;
     pool->StoreState(kShard, state);
     if (!replica.counts.was_split()) return;
-    pool->RaiseVersion(kReleaseVersions.newest);
+    pool->FollowCluster({.version = kReleaseVersions.newest});
     pool->StoreShardCounts(replica.counts);
   }
 

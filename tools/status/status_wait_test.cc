@@ -84,7 +84,7 @@ TEST(StatusWaitTest, AdviceToStartServersComesLateOrAtTheLimit) {
 
 TEST(StatusWaitTest, DeadSpareIsAwaitedOnlyWithALimit) {
   proto::ClusterStatus status = WholeWithEtcd(true);
-  status.mutable_map()->add_servers()->set_server_id(4);
+  status.add_dead_servers(4);
   StatusWait limited(Goal::kAll, absl::Seconds(9));
   StatusWait endless(Goal::kAll, absl::ZeroDuration());
   EXPECT_THAT(Poll(limited, 0, status).lines,
