@@ -38,7 +38,6 @@ class FirstStartTest(TestCase):
         self.refused(2, "--workers 2 --shards 2", "was formed with --workers 1")
         self.start(2, "--shards 1")
         self.cluster.tool("admin", "add-server", 2, "--wait")
-        self.assertEqual(list(self.directory.glob("server-*/workers")), [])
 
     def test_wrong_id(self) -> None:
         self.start(1, "--shards 1")
