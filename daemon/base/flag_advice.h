@@ -24,6 +24,10 @@ inline std::string WithFlagAdvice(std::string_view message) {
       {"is not of loopback",
        "; give --tls-ca, --tls-cert and --tls-key, or --allow-plaintext"},
       {"it may require TLS", "; give --tls-ca, --tls-cert and --tls-key"},
+      // The coordinator of an old cluster refuses our server with these words,
+      // even if its release speaks that version.
+      {"upgrade the cluster to a release that speaks version",
+       "; then run `whale admin raise-version`"},
   };
   std::string text(message);
   for (const Advice& advice : kAdvice) {

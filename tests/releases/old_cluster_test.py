@@ -36,7 +36,8 @@ class OldClusterTest(unittest.TestCase):
         self.cluster.wait_until_served_by(*servers)
         status = self.cluster.status()
         self.assertEqual(status["cluster_version"], version)
-        self.assertEqual([one["pool_version"] for one in status["servers"] if one["id"] in servers],
+        self.assertEqual([one["pool_version"] for one in status["servers"]
+                          if one["server"] in servers],
                          [version] * len(servers))
         self.assertEqual(self.cluster.tool("get", "key").stdout.strip(), b"value")
         self.cluster.tool("put", "other", "value")
