@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "client/lock/locker.h"
@@ -354,6 +355,20 @@ class WrongClockTest : public ContentionTest,
     cluster_->network().HealLink(kCoordinatorNode, server);
     cluster_->network().HealLink(server, kCoordinatorNode);
   }
+  // A shard's time continues by these clocks if all its members restart.
+  void ExpectClocksTogether() {
+    std::vector<int64_t> ahead_ms;
+    for (size_t i = 0; i < cluster_->server_count(); ++i) {
+      const auto time_ms = [&] {
+        return static_cast<int64_t>(
+            cluster_->server(i).server()->last_report().time_ms());
+      };
+      const int64_t earlier_ms = time_ms();
+      ASSERT_TRUE(RunUntil([&] { return time_ms() != earlier_ms; }, kTtlNs));
+      ahead_ms.push_back(time_ms() - world_->now_ns() / kMillisecond);
+    }
+    EXPECT_LE(std::ranges::max(ahead_ms) - std::ranges::min(ahead_ms), 200);
+  }
   // The holder is paused, so it renews nothing.
   void Grant() {
     owners_[0].Call(LockCall::kAcquire);
@@ -393,6 +408,7 @@ TEST_P(WrongClockTest, PrimaryMissesDirectivesGrantsAndFailsOver) {
   Begin(/*min_replicas=*/2);
   const uint32_t server = Primary();
   MissDirectives(server, /*reports_too=*/false);
+  ExpectClocksTogether();
   Grant();
   ASSERT_EQ(Primary(), server);
   CrashPrimary();
@@ -421,6 +437,7 @@ TEST_P(WrongClockTest, ExcludedServerReturnsGrantsAndFailsOver) {
               ::testing::HasSubstr("is 116 s"));
   Heal(server);
   Run(5 * kSecond);
+  ExpectClocksTogether();
   for (int i = 0; i < 2 && Primary() != server; ++i) {
     const size_t index = CrashPrimary();
     Run(3 * kSecond);
