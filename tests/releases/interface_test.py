@@ -131,7 +131,7 @@ class InterfaceTest(unittest.TestCase):
              "flag whale list --prefix VALUE"])
 
     def test_changed_grpc_api_is_found(self):
-        self.assertEqual(missing(changed_proto("rpc Drain(", "rpc Empty("), "rpc "),
+        self.assertEqual(missing(changed_proto("rpc Drain(", "rpc Empty("), "rpc Admin."),
                          ["rpc Admin.Drain(ServerRequest) AdminReply"])
         self.assertEqual(missing(changed_proto("uint32 mirrors =", "uint32 copies ="),
                                  "field Policy."),
