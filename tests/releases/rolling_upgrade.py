@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Upgrades a cluster of an earlier release under load, rolls it back, upgrades
+"""Upgrades a cluster of the last release under load, rolls it back, upgrades
 it again, raises its version, and switches `--syncs majority` on.
 
   rolling_upgrade.py OLD_WHALE NEW_WHALE
@@ -8,6 +8,8 @@ Clients of both releases count in their own keys all the time, through a
 gateway of their release. No acknowledged count may be lost or doubled. At each
 step, the commands of both releases must work, and their gateways change the
 same hashes and sets. tests/full.sh builds OLD_WHALE.
+
+WHALE_TEST_FABRIC names the fabrics, by default shm and tcp. tests/verbs/on_mock.sh sets it.
 """
 import json
 import os
@@ -112,8 +114,7 @@ def expect_equal(what: str, found: object, wanted: object) -> None:
 
 
 class Collections:
-    """Hashes and sets that outlive all steps. The old gateway writes them whole, and
-    the new one edits them once the version is raised."""
+    """Hashes and sets that outlive all steps. The gateways of both releases edit them."""
 
     def __init__(self, ports: tuple[int, int]) -> None:
         self.clients: list[Any] = [
@@ -178,22 +179,6 @@ def expect_failure(result: "subprocess.CompletedProcess[bytes]",
         raise AssertionError(f"expected {words!r}: {result}")
 
 
-def raise_version(cluster: Cluster, new: str, gateway_port: int) -> None:
-    def has_databases() -> bool:
-        try:
-            return redis.Redis("127.0.0.1", gateway_port, db=1).get("k") is None
-        except redis.ResponseError:
-            return False
-
-    if cluster.status()["cluster_version"] < 20:
-        expect_failure(cluster.tool("admin", "set-policy", "--syncs", "majority", whale=new,
-                                    code=None), b"raise-version")
-    if has_databases() != (cluster.status()["cluster_version"] > 11):
-        raise AssertionError("database 1 does not begin with version 12")
-    cluster.tool("admin", "raise-version", whale=new)
-    wait_for("the running gateway to notice the raise", has_databases)
-
-
 def switch_to_majority(cluster: Cluster, new: str) -> None:
     cluster.tool("admin", "set-policy", "--syncs", "majority", "--wait", whale=new)
     expect_disks_per_write(cluster, new, 2)
@@ -218,7 +203,7 @@ def end_old_clients(cluster: Cluster, old: str, new: str) -> None:
 
 
 def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
-    # The coordinator is upgraded last on one fabric, and first on the other.
+    # The coordinator is upgraded last on one fabric, and first on the others.
     order = ([*SERVERS, COORDINATOR] if fabric == "shm"
              else [COORDINATOR, *SERVERS])
     steps = [(member, new) for member in order]
@@ -243,7 +228,7 @@ def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
         collections = Collections((port + 1, port + 2))
         for step, (member, whale) in enumerate(steps):
             if step == raise_at:
-                raise_version(cluster, new, gateway_port=port + 2)
+                cluster.tool("admin", "raise-version", whale=new)
             if step == switch_at:
                 switch_to_majority(cluster, new)
             expect_version(cluster, newest_version(old if step < raise_at else new))
@@ -254,8 +239,7 @@ def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
                 counter.wait_for_progress()
             use_commands(cluster, old, f"old{step}")
             use_commands(cluster, new, f"new{step}")
-            if newest_version(old) > 11:  # which has no hashes
-                collections.use()
+            collections.use()
             print(f"{fabric}: member {member} runs {whale}", flush=True)
         expect_disks_per_write(cluster, new, 2)
         for counter in counters:
@@ -265,8 +249,6 @@ def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
             if counter.failure or stored != counter.count:
                 raise AssertionError(counter.failure or f"{counter.key} lost")
         print(f"{fabric}: {sum(c.count for c in counters)} counts, none lost")
-        if newest_version(old) == newest_version(new):
-            return
         end_old_clients(cluster, old, new)
         cluster.stop(SERVERS[0])
         cluster.start(SERVERS[0], whale=old)
