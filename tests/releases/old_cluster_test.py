@@ -71,7 +71,8 @@ class OldClusterTest(unittest.TestCase):
         self.cluster.stop(COORDINATOR)
         self.cluster.start(COORDINATOR, whale=WHALE)
         wait_for("raised pools", lambda: [
-            one.get("pool_version") for one in self.cluster.status().get("servers", ())] == [20] * 3)
+            one.get("pool_version")
+            for one in self.cluster.status().get("servers", ())] == [20] * 3)
         self.assert_serves(20)
 
     def test_first_upgraded_host_waits_for_members_that_it_cannot_hear(self):
@@ -103,7 +104,8 @@ class OldClusterTest(unittest.TestCase):
         self.cluster.address += f",127.0.0.1:{PORT + 1}"
         self.form()
         standby = self.cluster.children.launch(
-            "standby", WHALE, "coordinator", "--port", PORT + 1, "--store", etcd.store, "--shards", 1)
+            "standby", WHALE, "coordinator", "--port", PORT + 1, "--store", etcd.store,
+            "--shards", 1)
         wait_for("the standby", lambda: "serving" in self.cluster.log("standby"))
         self.assert_serves(19)
         self.cluster.stop(COORDINATOR)
@@ -116,7 +118,7 @@ class OldClusterTest(unittest.TestCase):
         self.form()
         self.assertIn(b"healthy", self.cluster.tool("status", whale=WHALE).stdout)
         self.cluster.tool("admin", "set-policy", "--mirrors", 2, whale=WHALE)
-        self.assertIn(b"release 0.20.0 if it runs an older one, and run `whale admin raise-version`",
+        self.assertIn(b"0.20.0 if it runs an older one, and run `whale admin raise-version`",
                       self.cluster.tool("get", "key", whale=WHALE, code=2).stderr)
         self.cluster.stop(1)
         self.cluster.start(1, whale=WHALE)
