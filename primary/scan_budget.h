@@ -46,6 +46,11 @@ class ScanBudget {
     return bytes <= kSmallBytes ||
            (spent_bytes() < kTurnBytes && *turns_ >= reserved_until_);
   }
+  // For a request that has waited at the read gate. The gate may release far
+  // more than a poll brings, so even small values need a limit.
+  bool AdmitsReleased(uint64_t bytes) const {
+    return AdmitsNew(bytes) && spent_bytes() < 2 * kTurnBytes;
+  }
   void Spend(uint64_t bytes) {
     spent_bytes_ = spent_bytes() + bytes;
     spent_in_ = *turns_;
