@@ -20,7 +20,8 @@ inline constexpr std::string_view kReservedPrefix =
 static_assert(kReservedPrefix.size() == 16);
 
 // The byte after the prefix says whose key it is.
-inline constexpr char kScriptKeyTag = 's';  // gateway/store/script_keys.h
+inline constexpr char kScriptKeyTag = 's';    // gateway/store/script_keys.h
+inline constexpr char kDatabaseKeyTag = 'd';  // gateway/store/database_keys.h
 inline constexpr char kVolumeKeyTag = 'v';
 // In a volume's key, the next byte marks the head, and its name follows.
 inline constexpr char kVolumeHeadTag = 'h';
@@ -34,6 +35,11 @@ constexpr bool IsReservedKey(std::string_view key) {
 constexpr bool IsScriptKey(std::string_view key) {
   return IsReservedKey(key) &&
          key.substr(kReservedPrefix.size()).starts_with(kScriptKeyTag);
+}
+
+constexpr bool IsDatabaseKey(std::string_view key) {
+  return IsReservedKey(key) &&
+         key.substr(kReservedPrefix.size()).starts_with(kDatabaseKeyTag);
 }
 
 constexpr bool IsVolumeKey(std::string_view key) {

@@ -44,6 +44,7 @@ class LiveBytes {
     uint64_t keys = 0;
     uint64_t expiring = 0;  // the part of them with a TTL
     uint64_t volumes = 0;
+    uint64_t database_keys = 0;  // the part in Redis's databases 1 to 15
   };
 
   explicit LiveBytes(const Pool& pool)
@@ -140,6 +141,7 @@ class LiveBytes {
     reserved_.keys += sign;
     if (ExpiryOf(record) != 0) reserved_.expiring += sign;
     if (IsLiveVolumeHead(key, record.value_bytes)) reserved_.volumes += sign;
+    if (IsDatabaseKey(key)) reserved_.database_keys += sign;
   }
 
   const std::byte* const base_;

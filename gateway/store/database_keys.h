@@ -18,8 +18,7 @@ namespace whale::gateway {
 
 // Databases are numbered from 0. Each `database` below is less than this.
 inline constexpr int kDatabaseCount = 16;
-// Follows the reserved prefix. Then comes the database's number as one byte.
-inline constexpr char kDatabaseKeyTag = 'd';
+// The reserved prefix, kDatabaseKeyTag, and the database's number as one byte.
 inline constexpr size_t kDatabasePrefixBytes = kReservedPrefix.size() + 2;
 
 // What the stored keys of all databases but 0 begin with.
