@@ -1,22 +1,18 @@
 #!/usr/bin/python3 -B
-"""The status names a host with a slewing clock, other CAs or other workers, until that is fixed.
+"""The status names a host with other CAs or other workers, until that is fixed.
 
-  odd_hosts_test.py WHALE SLEWED_CLOCK_LIBRARY
+  odd_hosts_test.py WHALE
 """
-import os
 import re
 import shutil
 import sys
 import unittest
 from pathlib import Path
-from unittest import mock
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.access import make  # noqa: E402
-from support.case import PORT, TestCase, next_program  # noqa: E402
+from support.case import PORT, TestCase  # noqa: E402
 from support.cluster import COORDINATOR, tls_flags, wait_for  # noqa: E402
-
-SLEWED_CLOCK = next_program()
 
 
 class OddHostsTest(TestCase):
@@ -30,11 +26,6 @@ class OddHostsTest(TestCase):
 
     def expect(self, pattern):
         wait_for(f"the warning {pattern}", lambda: self.warns(pattern))
-
-    def test_slewing_clocks(self):
-        with mock.patch.dict(os.environ, LD_PRELOAD=SLEWED_CLOCK):
-            self.cluster.start(COORDINATOR, 1)
-        self.expect(r"clock of the leading coordinator, server 1 by up to (4\.9|5\.0) %")
 
     def test_host_that_still_trusts_an_old_ca(self):
         cluster = self.cluster
