@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <cinttypes>
 #include <cstdio>
@@ -23,6 +24,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
 #include "common/file_descriptor.h"
+#include "common/socket_address.h"
 #include "common/status_macros.h"
 #include "control/rpc/user_cache.h"
 
@@ -150,11 +152,53 @@ absl::StatusOr<uid_t> FindInTable(const char* path, const SocketAddress& peer,
   return absl::NotFoundError("");
 }
 
-absl::StatusOr<uid_t> User(const TcpEnds& ends) {
-  absl::StatusOr<uid_t> user = UserBySockDiag(ends);
-  // Slower, since it reads about every connection.
-  return absl::IsUnavailable(user.status()) ? UserByProcNet(ends) : user;
+// A kernel without the module for sock_diag replies as it does for a socket
+// that is gone. So this asks once about a socket that certainly exists.
+bool HasSockDiag() {
+  static std::atomic<std::optional<bool>> known;
+  if (const std::optional<bool> has = known.load()) return *has;
+  const absl::StatusOr<FileDescriptor> probe = ListenOn({"127.0.0.1", 0});
+  if (!probe.ok()) return false;
+  TcpEnds ends{.family = AF_INET,
+               .peer_port = LocalAddressOf(probe->get()).Numeric().port};
+  inet_pton(AF_INET, "127.0.0.1", &ends.peer);
+  const absl::Status status = UserBySockDiag(ends).status();
+  // Other errors may pass, such as a lack of descriptors.
+  if (status.ok() || absl::IsNotFound(status)) known = status.ok();
+  return status.ok();
 }
+
+// `may_read_table`: otherwise the error is kUnavailable if that is necessary.
+absl::StatusOr<uid_t> User(const TcpEnds& ends, bool may_read_table) {
+  absl::StatusOr<uid_t> user = UserBySockDiag(ends);
+  if (user.ok() || absl::IsPermissionDenied(user.status())) return user;
+  // The peer has reset its connection.
+  if (absl::IsNotFound(user.status()) && HasSockDiag()) return Gone();
+  // Slower, since it reads about every connection.
+  return may_read_table ? UserByProcNet(ends) : absl::UnavailableError("");
+}
+
+absl::StatusOr<TcpEnds> EndsOf(std::string_view peer,
+                               const std::string& address) {
+  const std::optional<SocketAddress> from = ParsePeer(peer);
+  if (!from || !IsLoopbackAddress(*from)) {
+    return absl::PermissionDeniedError(
+        absl::StrCat(std::string(peer), " is not of this machine's loopback"));
+  }
+  const std::optional<SocketAddress> own =
+      ParseSocketAddress(address, from->family);
+  if (!own) {
+    return absl::UnavailableError(
+        absl::StrCat("cannot tell the address of this end from ", address));
+  }
+  return TcpEnds{.family = from->family,
+                 .peer = from->host,
+                 .own = own->host,
+                 .peer_port = from->port,
+                 .own_port = own->port};
+}
+
+bool IsOwnUserOrRoot(uid_t user) { return user == 0 || user == geteuid(); }
 
 }  // namespace
 
@@ -194,8 +238,9 @@ absl::StatusOr<uid_t> UserBySockDiag(const TcpEnds& ends) {
   if (header.nlmsg_type == NLMSG_ERROR) {
     nlmsgerr error;
     std::memcpy(&error, answer + NLMSG_HDRLEN, sizeof(error));
-    // Also what a kernel says that has no such module.
     errno = -error.error;
+    if (errno == ENOENT)
+      return absl::NotFoundError("sock_diag: no such socket");
     return failed();
   }
   inet_diag_msg found;
@@ -231,23 +276,8 @@ absl::StatusOr<uid_t> UserByProcNet(const TcpEnds& ends) {
 
 absl::StatusOr<uid_t> UserOfLoopbackPeer(std::string_view peer,
                                          const std::string& address) {
-  const std::optional<SocketAddress> from = ParsePeer(peer);
-  if (!from || !IsLoopbackAddress(*from)) {
-    return absl::PermissionDeniedError(
-        absl::StrCat(std::string(peer), " is not of this machine's loopback"));
-  }
-  const std::optional<SocketAddress> own =
-      ParseSocketAddress(address, from->family);
-  if (!own) {
-    return absl::UnavailableError(
-        absl::StrCat("cannot tell the address of this end from ", address));
-  }
-  const TcpEnds ends{.family = from->family,
-                     .peer = from->host,
-                     .own = own->host,
-                     .peer_port = from->port,
-                     .own_port = own->port};
-  return User(ends);
+  WHALE_ASSIGN_OR_RETURN(const TcpEnds ends, EndsOf(peer, address));
+  return User(ends, /*may_read_table=*/true);
 }
 
 absl::StatusOr<uid_t> UserOfLoopbackListener(const std::string& address) {
@@ -256,7 +286,7 @@ absl::StatusOr<uid_t> UserOfLoopbackListener(const std::string& address) {
     if (!at || !IsLoopbackAddress(*at)) continue;
     const TcpEnds ends{
         .family = family, .peer = at->host, .peer_port = at->port};
-    const absl::StatusOr<uid_t> user = User(ends);
+    const absl::StatusOr<uid_t> user = User(ends, /*may_read_table=*/true);
     if (user.ok()) return user;
   }
   return absl::PermissionDeniedError(
@@ -276,7 +306,8 @@ absl::StatusOr<gid_t> GroupByName(const std::string& name) {
 }
 
 std::string UserText(uid_t user) {
-  const std::optional<UserEntry> entry = UserCache::Shared().Await(user);
+  const std::optional<UserEntry> entry =
+      UserCache::Shared().Await(user, UserCache::TimePoint::min());
   if (!entry || entry->name.empty()) return absl::StrCat("number ", user);
   return absl::StrCat(entry->name, " (", user, ")");
 }
@@ -289,12 +320,23 @@ absl::StatusOr<TrustedUsers> TrustedUsers::Create(const std::string& group) {
   return users;
 }
 
-absl::Status TrustedUsers::Check(std::string_view peer,
-                                 const std::string& address) const {
+std::optional<absl::Status> TrustedUsers::CheckAtOnce(
+    std::string_view peer, const std::string& address) {
+  WHALE_ASSIGN_OR_RETURN(const TcpEnds ends, EndsOf(peer, address));
+  const absl::StatusOr<uid_t> user = User(ends, /*may_read_table=*/false);
+  const bool is_decided = user.ok() ? IsOwnUserOrRoot(*user)
+                                    : absl::IsPermissionDenied(user.status());
+  return is_decided ? std::optional(user.status()) : std::nullopt;
+}
+
+absl::Status TrustedUsers::Check(
+    std::string_view peer, const std::string& address,
+    std::chrono::steady_clock::time_point connected_at) const {
   WHALE_ASSIGN_OR_RETURN(const uid_t user, UserOfLoopbackPeer(peer, address));
-  if (user == 0 || user == geteuid()) return absl::OkStatus();
+  if (IsOwnUserOrRoot(user)) return absl::OkStatus();
   if (group_) {
-    const std::optional<UserEntry> entry = UserCache::Shared().Await(user);
+    const std::optional<UserEntry> entry =
+        UserCache::Shared().Await(user, connected_at);
     if (!entry) {
       return absl::UnavailableError(absl::StrCat(
           "this machine's user database has not told the groups of user ", user,

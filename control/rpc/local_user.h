@@ -8,6 +8,7 @@
 #include <netinet/in.h>
 #include <sys/types.h>
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -34,7 +35,7 @@ absl::StatusOr<uid_t> UserOfLoopbackListener(const std::string& address);
 // Errors: kInvalidArgument: there is no such group.
 absl::StatusOr<gid_t> GroupByName(const std::string& name);
 
-// "alice (1000)".
+// "alice (1000)". Only the first call for a user waits for the user database.
 std::string UserText(uid_t user);
 
 // The users of this machine who may do everything in a cluster without tokens:
@@ -46,8 +47,15 @@ class TrustedUsers {
 
   // Checks who is at the other end of a connection to `address`. Errors: as
   // UserOfLoopbackPeer; kPermissionDenied: another user; kUnavailable: the
-  // user's groups are not known yet.
-  absl::Status Check(std::string_view peer, const std::string& address) const;
+  // user's groups are not known yet. It may wait for the user database, unless
+  // that has replied since `connected_at`.
+  absl::Status Check(std::string_view peer, const std::string& address,
+                     std::chrono::steady_clock::time_point connected_at =
+                         std::chrono::steady_clock::now()) const;
+  // Returns what Check would, or nothing if that needs the user database or the
+  // kernel's table of all sockets.
+  static std::optional<absl::Status> CheckAtOnce(std::string_view peer,
+                                                 const std::string& address);
 
  private:
   std::string group_name_;
@@ -63,6 +71,7 @@ struct TcpEnds {
   uint16_t peer_port = 0;
   uint16_t own_port = 0;  // 0: the peer is a listener
 };
+// kNotFound: the socket is gone, or the kernel has no module for sock_diag.
 absl::StatusOr<uid_t> UserBySockDiag(const TcpEnds& ends);
 absl::StatusOr<uid_t> UserByProcNet(const TcpEnds& ends);
 

@@ -40,8 +40,9 @@ UserEntry LookUpInSystem(uid_t user) {
 struct UserCache::State {
   struct User {
     std::optional<UserEntry> last_reply;
+    TimePoint replied_at = TimePoint::min();
     // Set while a lookup runs.
-    std::optional<std::chrono::steady_clock::time_point> awaited_until;
+    std::optional<TimePoint> awaited_until;
   };
 
   LookUp look_up;
@@ -61,15 +62,17 @@ UserCache::UserCache(LookUp look_up, absl::Duration patience)
   state_->look_up = std::move(look_up);
 }
 
-std::optional<UserEntry> UserCache::Await(uid_t user) {
+std::optional<UserEntry> UserCache::Await(uid_t user, TimePoint since) {
   std::unique_lock lock(state_->mutex);
   State::User& known = state_->users[user];
+  if (known.replied_at > since) return known.last_reply;
   if (!known.awaited_until) {
     try {
       std::thread([state = state_, user, &known] {
         UserEntry reply = state->look_up(user);
         const std::lock_guard ending(state->mutex);
-        known = {.last_reply = std::move(reply)};
+        known = {.last_reply = std::move(reply),
+                 .replied_at = std::chrono::steady_clock::now()};
         state->ended.notify_all();
       }).detach();
     } catch (const std::system_error&) {

@@ -10,6 +10,7 @@
 
 #include <sys/types.h>
 
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -27,6 +28,7 @@ struct UserEntry {
 
 class UserCache {
  public:
+  using TimePoint = std::chrono::steady_clock::time_point;
   // May block.
   using LookUp = std::function<UserEntry(uid_t user)>;
 
@@ -36,7 +38,10 @@ class UserCache {
 
   // Starts a lookup unless one runs, and waits until it ends or has run for
   // `patience`. Returns the user's last reply, or nothing if none has come yet.
-  std::optional<UserEntry> Await(uid_t user);
+  // A reply that has come after `since` needs no lookup, so callers that have
+  // waited in a queue share one.
+  std::optional<UserEntry> Await(uid_t user,
+                                 TimePoint since = TimePoint::max());
 
  private:
   struct State;
