@@ -42,11 +42,15 @@ class Stream {
   int fd() const { return fd_; }
   // Why nothing more can be moved, if more is known than that the peer closed.
   const std::string& why_over() const { return why_over_; }
+  // Returns true if either end has refused the other's TLS handshake. A peer
+  // that only disconnects, such as a probe of the port, does not count.
+  bool has_failed_handshake() const { return has_failed_handshake_; }
 
  protected:
   explicit Stream(int fd) : fd_(fd) {}
 
   std::string why_over_;
+  bool has_failed_handshake_ = false;
 
  private:
   const int fd_;

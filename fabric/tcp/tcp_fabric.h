@@ -66,6 +66,10 @@ struct TcpOptions {
   // None: all is durable at once.
   std::function<bool(uint64_t ticket)> is_durable;
 
+  // Is told of each caller whose TLS handshake has failed. It must not block.
+  std::function<void(const std::string& caller, const std::string& why)>
+      on_failed_handshake;
+
   // For tests: returns how many bytes a system call may move, from 1 to
   // `wanted`. None: all.
   std::function<size_t(size_t wanted)> limit_transfer;
