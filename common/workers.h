@@ -17,9 +17,15 @@ namespace whale {
 inline constexpr uint32_t kMaxWorkers = 99;
 inline constexpr uint32_t kMaxWorkerHosts = 99;
 
-// Shards of a new cluster: with three replicas, one primary for each. If each
-// host runs several servers, for each of these.
-inline constexpr uint32_t kDefaultShards = 3;
+// With three replicas, so many shards give each server one primary.
+inline constexpr uint32_t kShardsPerWorker = 3;
+
+// Returns the shards of a new cluster, unless the operator gives a number. One
+// shard keeps all commands atomic, but only one worker of each host can hold
+// it.
+constexpr uint32_t DefaultShards(uint32_t workers) {
+  return workers == 1 ? 1 : kShardsPerWorker * workers;
+}
 
 constexpr uint32_t WorkerServer(uint32_t host, uint32_t worker) {
   return host * (kMaxWorkers + 1) + worker;

@@ -37,7 +37,7 @@ absl::Status ForgetRefusedStart(const ServeFlags& flags) {
           ? flags.workers
           : std::min(daemon::DefaultWorkers(daemon::UsableProcessors()),
                      kMaxWorkers);
-  if (wanted.shards == 0) wanted.shards = kDefaultShards * wanted.workers;
+  if (wanted.shards == 0) wanted.shards = kShardsPerWorker * wanted.workers;
   for (const std::string& path :
        RemoveOutdatedBlankPools(server.dir, server.id, wanted)) {
     WHALE_RETURN_IF_ERROR(
@@ -77,7 +77,7 @@ absl::Status Run(ServeFlags* flags) {
   WHALE_RETURN_IF_ERROR(KeepWorkersOfPools(flags));
   if (server.pool.shards == 0) {
     server.pool.given.erase("shards");
-    server.pool.shards = kDefaultShards * flags->workers;
+    server.pool.shards = kShardsPerWorker * flags->workers;
   }
   if (flags->workers == 1) return daemon::RunServer(server);
   if (flags->worker == 0) return daemon::RunHost(server, flags->workers);
