@@ -171,8 +171,8 @@ void AddCsvFlags(Options* options, CsvOptions* csv) {
   options->AddString("ttl-column", &csv->ttl_column,
                      "CSV: name or number of a column with TTLs");
   options->Add("ttl-unit", "UNIT", "ms",
-               "CSV: unit of the TTLs: ms, s, m, h or d; required if the "
-               "column's name has a unit other than ms",
+               "CSV: unit of the TTLs: ns, us, ms, s, m, h, d or w; required "
+               "if the column's name has one of these other than ms",
                [csv](std::string_view text) -> absl::Status {
                  WHALE_ASSIGN_OR_RETURN(csv->ttl_unit, ParseTtlUnit(text));
                  return absl::OkStatus();

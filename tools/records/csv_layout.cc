@@ -246,7 +246,17 @@ absl::StatusOr<CsvLayout> FindCsvLayout(std::string_view text,
   }
   const CsvRow& first = rows[top];
   layout.rows_before_data += top + (layout.has_header ? 1 : 0);
-  if (layout.has_header && !header && first.Width() < 2) {
+  for (const CsvRow& row : std::span(rows).first(header.value_or(0))) {
+    if (row.Width() != first.Width()) continue;
+    // A file without a header may have been joined to one that has a header.
+    return AtLine(
+        row.line,
+        absl::StrCat("the row may be a title or a record, since line ",
+                     first.line, " names the columns; skip a title with ",
+                     "--skip-rows, or move the header to the top"));
+  }
+  if (layout.has_header && !header && first.fields.size() > 1 &&
+      first.Width() < 2) {
     // A spreadsheet pads a title with delimiters, and the header follows it.
     return AtLine(first.line,
                   "the header names only one column; if this row is a title, "
@@ -272,7 +282,8 @@ absl::StatusOr<CsvLayout> FindCsvLayout(std::string_view text,
     layout.warnings.push_back(absl::StrCat("the text above line ", first.line,
                                            " is skipped as a title"));
   }
-  if (!layout.has_header && !options.has_header && first.fields.size() > 1) {
+  if (!layout.has_header && !options.has_header &&
+      (first.fields.size() > 1 || layout.columns.key == layout.columns.value)) {
     layout.possible_header = first;
   }
   return layout;

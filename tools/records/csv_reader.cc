@@ -69,7 +69,9 @@ absl::StatusOr<KeyValue> CsvReader::RecordOf(const CsvRow& row) {
                      " is not a whole number of ", unit.name,
                      " above 0; write only digits, or nothing for no TTL"));
   }
-  if (__builtin_mul_overflow(*count, unit.length_ms, &record.lifetime_ms)) {
+  // Rounding down could give 0, which means that the key has no TTL.
+  if (__builtin_mul_overflow((*count - 1) / unit.per_ms + 1, unit.length_ms,
+                             &record.lifetime_ms)) {
     return AtLine(row.line, absl::StrCat("the TTL of ", *count, " ", unit.name,
                                          " is too long; check --ttl-unit"));
   }

@@ -16,9 +16,14 @@ struct UnitSpelling {
 // The first match counts: "ttlMilliSeconds" has two.
 constexpr UnitSpelling kUnitSpellings[] = {
     {{}, " ms msec msecs milli millis millisecond milliseconds "},
+    {{"us", "microseconds", 1, 1000},
+     " us usec usecs micro micros microsecond microseconds "},
+    {{"ns", "nanoseconds", 1, 1'000'000},
+     " ns nsec nsecs nano nanos nanosecond nanoseconds "},
     {{"s", "seconds", 1000}, " s sec secs second seconds "},
     {{"h", "hours", 3'600'000}, " h hr hrs hour hours "},
     {{"d", "days", 86'400'000}, " d day days "},
+    {{"w", "weeks", 604'800'000}, " w week weeks "},
     {{"m", "minutes", 60'000}, " m mins minute minutes "},
 };
 
@@ -54,8 +59,8 @@ absl::StatusOr<TtlUnit> ParseTtlUnit(std::string_view text) {
     unit.is_given = true;
     return unit;
   }
-  return absl::InvalidArgumentError(QuotedInput(text) +
-                                    " is no unit; give ms, s, m, h or d");
+  return absl::InvalidArgumentError(
+      QuotedInput(text) + " is no unit; give ns, us, ms, s, m, h, d or w");
 }
 
 std::optional<TtlUnit> UnitInName(const std::string& column) {

@@ -17,9 +17,10 @@ struct TtlUnit {
   const char* symbol = "ms";  // for --ttl-unit
   const char* name = "milliseconds";
   uint64_t length_ms = 1;
+  uint64_t per_ms = 1;    // for a unit that is shorter than a millisecond
   bool is_given = false;  // by the user, who may also give the default
   bool operator==(const TtlUnit& other) const {
-    return length_ms == other.length_ms;
+    return length_ms == other.length_ms && per_ms == other.per_ms;
   }
 };
 
