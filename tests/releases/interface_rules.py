@@ -62,8 +62,9 @@ def shown_by_manual(source: Path) -> set[str]:
 
 def named_as_breaking(changelog: str, last_release: str) -> set[str]:
     coming = changelog[:changelog.index(f"\n## {last_release}\n")]
-    return names_in_code("".join(
-        re.findall(r"^### Breaking changes\n(.*?)(?=^##|\Z)", coming, re.M | re.S)))
+    notes = "".join(re.findall(r"^### Breaking changes\n(.*?)(?=^##|\Z)", coming, re.M | re.S))
+    # The last column of a table says what to use instead, and that must stay.
+    return names_in_code(re.sub(r"^(\|.*\|)[^|\n]*\|$", r"\1", notes, flags=re.M))
 
 
 def promised(facts: Iterable[str], shown: set[str]) -> set[str]:

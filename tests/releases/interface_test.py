@@ -72,6 +72,10 @@ class RulesTest(unittest.TestCase):
         self.assertEqual(interface_rules.named_as_breaking(
             "# Changelog\n\n## 0.2.0\n\n### Breaking changes\n\n`a`\n", "0.2.0"), set())
 
+    def test_advice_in_a_table_excuses_nothing(self):
+        self.assertEqual(named_by("### Breaking changes\n\n| `a` | Now `b`. | Use `c`. |"),
+                         {"a", "b"})
+
     def test_only_what_the_manual_shows_is_promised_to_users(self):
         shown = interface_rules.names_in_code("`whale get --json` has `version`, and a key.\n\n"
                                               "    curl host/readyz\n")
