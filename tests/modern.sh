@@ -13,6 +13,9 @@ if [[ $# -gt 1 || ${1---quick} != --quick ]]; then
   exit 2
 fi
 readonly PREFIX=$PWD/build/modern-libraries BUILD=$PWD/build/modern
+readonly PACKAGES=(gcc gxx sysroot_linux-64=2.34 pkg-config libgrpc libprotobuf libabseil gtest
+  gmock spdlog cli11 nlohmann_json tomlplusplus prometheus-cpp libmicrohttpd gnutls openssl libcurl
+  liburing rdma-core xxhash libhiredis zlib utfcpp actionlint)
 readonly TESTS=(c_client_test python_test python_programs_test tls_test renewal_test
   token_reload_test fast_failover_test channel_test setup_exchange_test client_sdk_test)
 
@@ -33,11 +36,9 @@ install_libraries() {
   command -v micromamba >/dev/null || { echo "$0: install micromamba first" >&2 && exit 1; }
   rm -rf "$PREFIX" "$BUILD"
   micromamba create --quiet --yes --prefix "$PREFIX" --override-channels --channel conda-forge \
-    gcc gxx sysroot_linux-64=2.34 pkg-config libgrpc libprotobuf libabseil gtest gmock spdlog \
-    cli11 nlohmann_json tomlplusplus prometheus-cpp libmicrohttpd gnutls openssl libcurl \
-    liburing rdma-core xxhash libhiredis zlib utfcpp actionlint
+    "${PACKAGES[@]}"
   borrow_from_system
-  touch "$PREFIX/complete"
+  echo "${PACKAGES[*]}" >"$PREFIX/complete"
 }
 
 configure() {
@@ -52,7 +53,7 @@ configure() {
 }
 
 deploy/install_packages.sh --tests
-[[ -e $PREFIX/complete ]] || install_libraries
+grep -qsxF "${PACKAGES[*]}" "$PREFIX/complete" || install_libraries
 configure
 if [[ $# -eq 1 ]]; then
   # "FILE^" is the object of that file. Ninja knows generated sources by their absolute paths.
