@@ -22,11 +22,14 @@ bool IsOfStoredCluster(const proto::ServerReport& report,
   });
 }
 
-// Servers that still run find a new leader within about this time.
-bool HasListenedForALease(const ClusterView& cluster) {
+// A server that still runs tries its coordinators in turn. Each address that
+// drops packets costs it up to 6 s, so this is enough for five of them.
+constexpr int64_t kTimeToFindALeaderNs = 30'000'000'000;
+
+bool HasListenedForSilentServers(const ClusterView& cluster) {
   const int64_t wait_ns =
       std::max(Leases::AllowanceNs(cluster.stored.longest_lease_us()),
-               cluster.options.register_grace_ns);
+               kTimeToFindALeaderNs);
   return cluster.registry.ListenedNs(cluster.leases.alone_since_ns(),
                                      cluster.now_ns) >= wait_ns;
 }
@@ -79,8 +82,8 @@ std::optional<std::string> WhyOldClusterWaits(const ClusterView& cluster) {
                         absl::StrJoin(shard.members(), ", "),
                         ", with an empty directory if its pool is lost");
   }
-  if (HasListenedForALease(cluster)) return std::nullopt;
-  return absl::StrCat(waits, "it waits one lease for the servers ",
+  if (HasListenedForSilentServers(cluster)) return std::nullopt;
+  return absl::StrCat(waits, "it waits about 30 s for the servers ",
                       absl::StrJoin(silent, ", "));
 }
 

@@ -27,6 +27,13 @@ inline bool IsOldCluster(const proto::StoredState& state,
   return state.cluster_version() != 0 && state.cluster_version() < own.oldest;
 }
 
+// Whether a standby may end the lead of a silent leader before its lease does.
+// The servers of an old cluster might go on obeying that leader.
+inline bool LeaderMayBeDeposed(const proto::StoredState& state) {
+  return !state.policy().waits_for_lease() &&
+         !IsOldCluster(state, SpokenVersions());
+}
+
 // Returns the cause and the fix if the report shows that the old cluster has
 // not been stopped and upgraded. The coordinator must then leave the lead to
 // one of the old release. REQUIRES: IsOldCluster(stored, own).

@@ -25,7 +25,9 @@ using ::testing::IsEmpty;
 
 constexpr uint32_t kOld = 16;
 constexpr uint32_t kRaised = kReleaseVersions.oldest;
-constexpr int kLongerThanALease = 10;  // rounds
+// In rounds of 300 ms.
+constexpr int kLongerThanALease = 10;
+constexpr int kLongerThanTheWait = 110;
 
 // Three servers run a cluster of an old version, and server 1 is no member.
 class OldClusterTest : public ::testing::Test {
@@ -97,18 +99,18 @@ TEST_F(OldClusterTest, IsRaisedAsSoonAsAllServersHaveRestarted) {
   Start({2, 3});
   ExpectUntouched();
   EXPECT_THAT(cluster_.Status().warnings(),
-              ::testing::Contains(HasSubstr("one lease for the servers 1")));
+              ::testing::Contains(HasSubstr("30 s for the servers 1")));
   EXPECT_EQ(cluster_.Status().map().servers_size(), 2);
   Start({1});
   ExpectServesRaised();
 }
 
-TEST_F(OldClusterTest, SilentServerIsAwaitedForALeaseAndJoinsLater) {
+TEST_F(OldClusterTest, SilentServerIsAwaitedAndJoinsLater) {
   StopAllAndOpen(old_);
   Start({2, 3});
-  cluster_.Rounds(3);
+  cluster_.Rounds(kLongerThanTheWait - 2 * kLongerThanALease);
   ExpectUntouched();
-  cluster_.Rounds(kLongerThanALease);
+  cluster_.Rounds(2 * kLongerThanALease);
   ExpectServesRaised();
   Start({1});
   EXPECT_EQ(cluster_.server(1).base.pool_version(), kRaised);
@@ -119,7 +121,7 @@ TEST_F(OldClusterTest, IsNotRaisedWhileAllMembersOfAShardAreSilent) {
   cluster_.lost_reports = {2, 3};
   cluster_.PutStoreBack(old_);
   Start({1});
-  cluster_.Rounds(10 * kLongerThanALease);
+  cluster_.Rounds(2 * kLongerThanTheWait);
   ExpectUntouched();
   Effects effects;
   EXPECT_THAT(std::string(cluster_.core()
@@ -132,7 +134,7 @@ TEST_F(OldClusterTest, IsNotRaisedWhileAllMembersOfAShardAreSilent) {
 TEST_F(OldClusterTest, MemberWithAnEmptyDirectoryEndsTheWait) {
   StopAllAndOpen(old_);
   cluster_.LosePool(2);
-  cluster_.Rounds(kLongerThanALease);
+  cluster_.Rounds(kLongerThanTheWait);
   EXPECT_EQ(cluster_.stored().cluster_version(), kRaised);
 }
 
@@ -144,14 +146,14 @@ TEST_F(OldClusterTest, ServerOfAnOldReleaseEndsTheCoordinator) {
               AllOf(HasSubstr("version 16 and still runs: server 1"),
                     HasSubstr("`whale admin raise-version` with release")));
   EXPECT_THAT(effects.directives, IsEmpty());
-  cluster_.Rounds(kLongerThanALease);
+  cluster_.Rounds(kLongerThanTheWait);
   ExpectUntouched();
 }
 
 TEST_F(OldClusterTest, ServerThatWasNotStoppedEndsTheCoordinator) {
   cluster_.PutStoreBack(old_);
   Start({1});
-  cluster_.Rounds(kLongerThanALease);
+  cluster_.Rounds(kLongerThanTheWait);
   EXPECT_THAT(cluster_.core().resigned(), HasSubstr("has not been stopped"));
   ExpectUntouched();
 }
@@ -169,7 +171,7 @@ TEST_F(OldClusterTest, LateOldServerIsRefusedOnlyOnceTheVersionIsStored) {
   StopAllAndOpen(old_);
   Start({2, 3});
   cluster_.store_answer = absl::UnavailableError("away");
-  cluster_.Rounds(kLongerThanALease);
+  cluster_.Rounds(kLongerThanTheWait);
   const Effects early = Report(ReportOfOldRelease(1));
   EXPECT_FALSE(early.exit_message.has_value());
   EXPECT_THAT(early.directives, IsEmpty());
@@ -188,8 +190,13 @@ TEST_F(OldClusterTest, OldCopyOfTheStoreDoesNotEndTheCoordinatorOfRaisedPools) {
     cluster_.server(id).base.set_pool_version(kRaised);
   }
   cluster_.PutStoreBack(old_);
-  cluster_.Rounds(kLongerThanALease);
+  cluster_.Rounds(kLongerThanTheWait);
   ExpectServesRaised();
+}
+
+TEST_F(OldClusterTest, LeaderOfAnOldClusterKeepsItsWholeLease) {
+  EXPECT_TRUE(LeaderMayBeDeposed(cluster_.stored()));
+  EXPECT_FALSE(LeaderMayBeDeposed(old_));
 }
 
 TEST_F(OldClusterTest, RestoredStoreIsRaised) {
