@@ -26,7 +26,9 @@ class GrowingPool {
  public:
   GrowingPool(const Geometry& geometry, uint32_t max_slots)
       : memory(Pool::BytesNeeded(GrownGeometry(geometry, max_slots))),
-        pool(*Pool::Format(memory.mapping(), geometry)) {}
+        pool(*Pool::Format(memory.mapping(), geometry)) {
+    pool->FollowCluster({.version = kReleaseVersions.oldest});
+  }
 
   absl::Status Reopen() {
     auto opened = Pool::Open(memory.mapping());

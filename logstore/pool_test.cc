@@ -239,6 +239,13 @@ TEST(PoolTest, OpenSaysWhatIsWrong) {
             absl::StatusCode::kDataLoss);
 }
 
+TEST(PoolTest, NewPoolCannotRaiseAnyCluster) {
+  TestPool test;
+  test.pool = *Pool::Format(test.memory.mapping(), SmallGeometry());
+  test.Reopen();
+  EXPECT_EQ(test.pool->version(), kOldestStoredVersion);
+}
+
 TEST(PoolTest, RaisedVersionIsKeptAndOldProgramsRefuseThePool) {
   TestPool test;
   EXPECT_EQ(test.pool->version(), kReleaseVersions.oldest);

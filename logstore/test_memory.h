@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "common/prng.h"
+#include "common/version.h"
 #include "logstore/pool.h"
 #include "logstore/pool_layout.h"
 #include "pmem/domain.h"
@@ -132,11 +133,13 @@ inline std::unique_ptr<Pool> ReopenAsOld(const Pool& pool, uint32_t version) {
   return *Pool::Open(pool.mapping());
 }
 
-// A formatted pool in such memory.
+// A formatted pool in such memory, which has learned its cluster's version.
 struct TestPool {
   explicit TestPool(const Geometry& geometry = SmallGeometry())
       : memory(Pool::BytesNeeded(geometry)),
-        pool(*Pool::Format(memory.mapping(), geometry)) {}
+        pool(*Pool::Format(memory.mapping(), geometry)) {
+    pool->FollowCluster({.version = kReleaseVersions.oldest});
+  }
   // As after a restart.
   void Reopen() {
     pool.reset();
