@@ -91,6 +91,9 @@ class OldClusterTest(unittest.TestCase):
 
         self.assertIn("no member of shard 0 has reported",
                       str(wait_for("server 1", status_with_server)["warnings"]))
+        self.assertNotIn(b"not formed", self.cluster.tool("status", whale=WHALE, code=None).stdout)
+        self.assertIn(b"no member of shard 0 has reported",
+                      self.cluster.tool("get", "key", whale=WHALE, code=2).stderr)
         self.cluster.resume(2, 3)
         self.assert_exits(COORDINATOR, "still runs")
         self.assertEqual(self.state.read_bytes(), stored)
@@ -124,6 +127,20 @@ class OldClusterTest(unittest.TestCase):
         self.cluster.start(1, whale=WHALE)
         self.assert_exits(1, "raise-version")
         self.cluster.start(1)
+        self.assert_serves(19)
+
+    def test_pool_that_this_release_made_does_not_raise_a_running_cluster(self):
+        self.form()
+        self.cluster.stop_all()
+        self.cluster.whale = LAST
+        self.cluster.start()
+        self.assert_serves(19)
+        self.cluster.stop(3)
+        self.cluster.wait_until_served_by(1, 2)
+        self.cluster.wipe(3)
+        self.cluster.start(3, whale=WHALE)
+        self.assert_exits(3, "raise-version")
+        self.cluster.start(3)
         self.assert_serves(19)
 
     def test_stopped_cluster_opens_and_can_go_back_to_the_last_release(self):

@@ -80,7 +80,11 @@ std::string WhyShardNeedsAHost(const proto::ShardEntry& shard,
 
 void JudgeShardHosts(const proto::ClusterMap& map, const LiveReports& reports,
                      proto::ControlPlane* plane) {
-  if (map.shards().empty()) plane->add_why_not("the cluster is not formed yet");
+  if (map.shards().empty()) {
+    plane->add_why_not(map.cluster_uuid().empty()
+                           ? "the cluster is not formed yet"
+                           : "the cluster does not serve yet");
+  }
   const HostsOfServers hosts = HostsOf(reports);
   std::map<std::string, std::vector<uint32_t>> by_reason;
   for (const proto::ShardEntry& shard : map.shards()) {
