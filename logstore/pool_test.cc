@@ -114,8 +114,8 @@ TEST(PoolTest, BytesOfTheSuperblock) {
   FillSuperblock(test.pool->geometry(), /*version=*/11, /*generation=*/1,
                  &page);
   EXPECT_EQ(std::memcmp(&page, kBytes, sizeof(kBytes)), 0);
-  FillSuperblock(test.pool->geometry(), kReleaseVersions.oldest,
-                 /*generation=*/1, &page);
+  test.pool = *Pool::Format(test.memory.mapping(), SmallGeometry());
+  EXPECT_EQ(std::memcmp(test.memory.base(), kBytes, sizeof(kBytes)), 0);
   EXPECT_EQ(std::memcmp(test.memory.base(), &page, sizeof(page)), 0);
   EXPECT_EQ(std::memcmp(test.memory.base() + kPageBytes, test.memory.base(),
                         kPageBytes),

@@ -38,6 +38,7 @@ class GrowPoolTest : public ::testing::Test {
                 .pool_bytes = 66 * kMiB,
                 .shards = 1};
     ASSERT_NO_FATAL_FAILURE(Restart());
+    opened_.pool->FollowCluster({.version = kReleaseVersions.oldest});
     std::byte* const first =
         opened_.pool->SlotBase(*opened_.pool->AllocateSegment(kShard, 1));
     *first = std::byte{42};
