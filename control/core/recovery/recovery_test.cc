@@ -87,6 +87,25 @@ TEST_F(Recovery, OldCopyWithCurrentEpochsRepeatsNoNumber) {
   EXPECT_EQ(Warnings(), "");
 }
 
+// The pools do not say whether their last epoch had peer leases.
+TEST(RecoveryWait, PeerLeasesAreAwaitedWhateverThePolicyIs) {
+  ClusterOptions options = WithShards(1);
+  options.waits_for_lease = true;
+  FakeCluster cluster(options);
+  cluster.Form();
+  cluster.PutStoreBack(std::nullopt);
+  cluster.Rounds(40);
+  proto::RecoverRequest request;
+  request.set_confirm(true);
+  Effects effects;
+  const auto reply = cluster.core().Recover(request, cluster.now_ns, &effects);
+  ASSERT_TRUE(reply.ok() && reply->stored());
+  ASSERT_TRUE(effects.store.has_value());
+  const proto::StoredShard& shard = effects.store->state.shards(0);
+  ASSERT_TRUE(shard.policy().waits_for_lease());
+  EXPECT_EQ(shard.older_peer_lease_us(), 800'000U);
+}
+
 TEST_F(Recovery, CalendarKeepsNumbersUniqueWhenNoServerRemembers) {
   NewClient();
   const proto::StoredState copy = cluster_.stored();
