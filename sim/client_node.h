@@ -22,6 +22,7 @@ struct ClientNodeOptions {
   uint32_t node = 0;
   uint32_t coordinator_node = 0;
   uint64_t seed = 1;
+  uint64_t kernel = 0;
   int64_t clock_offset_ns = 0;
   int64_t clock_drift_ppm = 0;
   uint64_t inline_value_max_bytes = 1024;
@@ -45,6 +46,12 @@ class ClientNode final : public client::MapSource {
   void Submit(const client::Operation& operation,
               absl::AnyInvocable<void(client::OperationResult)> done);
   void PauseUntil(int64_t time_ns) { stepper_->PauseUntil(time_ns); }
+  // The clock stops too, as when a hypervisor pauses the machine.
+  void PauseWithClockUntil(int64_t time_ns) {
+    PauseUntil(time_ns);
+    clock_.Stop();
+    stepper_->Wake();
+  }
   void Resume() { stepper_->Resume(); }
   void Wake() { stepper_->Wake(); }
 

@@ -51,9 +51,11 @@ class Cluster {
   // All node numbers that can fail or be cut off, the coordinator's included.
   std::vector<uint32_t> Nodes() const;
 
-  // A new client process, on a node of its own.
+  // A new client process, on a node of its own. `host`: the server whose kernel
+  // it shares; 0: it shares none.
   std::shared_ptr<ClientNode> AddClient(
-      VersionRange versions = SpokenVersions());
+      VersionRange versions = SpokenVersions(),
+      std::optional<uint32_t> host = {});
 
   // Starts a server that is down; its failure to recover is `*failure`.
   void StartServer(size_t index);

@@ -20,6 +20,7 @@
 #include "sim/checkers/updates.h"
 #include "sim/clock_faults.h"
 #include "sim/failover/false_alarms.h"
+#include "sim/failover/paused_hosts.h"
 #include "sim/final_operations.h"
 #include "sim/follower.h"
 #include "sim/link_faults.h"
@@ -78,6 +79,8 @@ class Run {
         std::make_unique<StopFaults>(cluster_.get(), workload_.get(), seed);
     false_alarms_ =
         std::make_unique<FalseAlarms>(cluster_.get(), workload_.get(), seed);
+    paused_hosts_ =
+        std::make_unique<PausedHosts>(cluster_.get(), workload_.get(), seed);
     lister_ = std::make_unique<Lister>(cluster_.get(), workload_.get(),
                                        &history_, seed);
     follower_ = std::make_unique<Follower>(cluster_.get(), workload_.get(),
@@ -163,6 +166,7 @@ class Run {
   std::unique_ptr<StoreFaults> store_faults_;
   std::unique_ptr<StopFaults> stop_faults_;
   std::unique_ptr<FalseAlarms> false_alarms_;
+  std::unique_ptr<PausedHosts> paused_hosts_;
   std::unique_ptr<Reorderer> reorderer_;
   std::unique_ptr<Resizer> resizer_;
   std::unique_ptr<Routes> routes_;
@@ -424,6 +428,7 @@ bool Run::Safety() {
   if (options_.replaces_store) store_faults_->Start();
   if (options_.stops_servers) stop_faults_->Start();
   if (options_.false_alarms) false_alarms_->Start();
+  if (options_.pauses_hosts) paused_hosts_->Start();
   if (options_.reorders_chains) reorderer_->Start();
   if (options_.resizes_from > 0) resizer_->Start(options_.resizes_from);
   if (options_.with_lister) lister_->Start();
@@ -458,6 +463,7 @@ bool Run::Heal() {
   clock_faults_->Stop();
   stop_faults_->Stop();
   false_alarms_->Stop();
+  paused_hosts_->Stop();
   faults_->Heal();
   operator_->Stop();
   reorderer_->Stop();

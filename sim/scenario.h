@@ -49,6 +49,7 @@ struct ScenarioOptions {
   bool checks_progress = false;  // of writes, while a link has failed
   bool jumps_clocks = false;     // see clock_faults.h
   bool false_alarms = false;     // see failover/false_alarms.h
+  bool pauses_hosts = false;     // see failover/paused_hosts.h
   bool reorders_chains = false;  // see links/reorderer.h
   bool stops_servers = false;    // see stop_faults.h
   bool tears_writes = false;     // at the end; see pool_faults.h

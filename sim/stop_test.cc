@@ -155,6 +155,7 @@ INSTANTIATE_TEST_SUITE_P(FastFailover, DeafStopTest, ::testing::Bool());
 TEST_P(DeafStopTest, ServerThatHearsNothingServesNoOldValue) {
   ClusterSetup setup = WithLongLease(1);
   setup.fast_failover = GetParam();
+  setup.has_one_kernel = true;  // so that the server trusts its lease
   ASSERT_NO_FATAL_FAILURE(FormWhole(5, setup));
   Run(kLeaseNs + kSecond);
   checkers::History history;

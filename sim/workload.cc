@@ -81,6 +81,13 @@ void Workload::RestartClient(size_t position) {
   for (uint32_t i = 0; i < options_.in_flight; ++i) Next(position);
 }
 
+size_t Workload::AddIdleClient(uint32_t host) {
+  clients_.push_back({.node = cluster_->AddClient(SpokenVersions(), host),
+                      .alive = std::make_shared<bool>(true),
+                      .number = next_client_number_++});
+  return clients_.size() - 1;
+}
+
 // After a while, one more operation.
 void Workload::Next(size_t position) {
   const int64_t period_ns = 2 * options_.think_ns;

@@ -74,7 +74,10 @@ class Workload {
   bool Quiet() const;
   // The client with this position dies, and a new one takes its place.
   void RestartClient(size_t position);
-  size_t client_count() const { return clients_.size(); }
+  // Adds a client that does only what Submit tells it, and returns its
+  // position. `host`: as for Cluster::AddClient.
+  size_t AddIdleClient(uint32_t host);
+  size_t client_count() const { return options_.clients; }  // without idle ones
   ClientNode& client(size_t position) { return *clients_[position].node; }
   const std::vector<std::string>& keys() const { return keys_; }
   uint64_t operations() const { return operations_; }

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "client/base/footprint.h"
 #include "client/core/route/dispatcher.h"
@@ -55,6 +56,7 @@ class MapUpdates {
   bool Replaces(const proto::ClusterMap& map);
   bool IsUsable(const proto::ClusterMap& map, std::string* why_not) const;
   void UpdateShares();
+  void ForgetVouchers(const std::vector<bool>& changed);
   void UpdateLinks();
   bool UpdateShard(const proto::ShardEntry& entry, Shard* shard);
   // As Replaces, after EndAtRollback.

@@ -14,7 +14,7 @@ namespace {
 
 constexpr size_t kPairBytes = 2 * logstore::kCellBytes;
 // Pairs of cells: the commit cells, epoch cells, and the scratch.
-constexpr size_t kCellsBytes = 4096;
+constexpr size_t kCellsBytes = 8192;
 static_assert((1 + Landing::kEpochSlots + 1) * kPairBytes <= kCellsBytes);
 // Pinning takes milliseconds for each shard. A turn that is this long pins no
 // more, so that the server renews its lease in between.

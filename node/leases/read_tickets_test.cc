@@ -17,7 +17,7 @@ TEST(ReadTicketsTest, ReadNeedsAllPeersInARoundThatBeganAfterIt) {
   EXPECT_TRUE(tickets.IsConfirmed(first));
   EXPECT_TRUE(tickets.IsConfirmed(second));
   EXPECT_FALSE(tickets.IsConfirmed(late));
-  EXPECT_TRUE(tickets.IsAwaited(0));
+  EXPECT_FALSE(tickets.IsConfirmedBy(0, late));
 }
 
 }  // namespace

@@ -1,6 +1,9 @@
-// In an epoch without peer leases, a primary without a lease confirms its epoch
-// by READs of every backup's epoch cell, begun after the request arrived
-// (protocol, section 6).
+// A primary confirms its epoch by READs of every backup's epoch cell, begun
+// after the request arrived (protocol, section 6).
+//
+// PeerLeases does that for all members, but needs their grants. With
+// `--failover lease`, a server of release 0.20.0 grants its cells only to the
+// primary.
 //
 // Thread-safety: none. Lives as long as the primary role.
 #ifndef WHALE_NODE_PRIMARY_EPOCH_CONFIRM_H_

@@ -40,6 +40,7 @@ class PrimarySelects {
     std::string names;
   };
 
+  void ServeReleased(Select select);
   ReadVerdict Find(const Select& select) const;
   [[gnu::noinline]] bool ServeWaiting();
   void Reply(const Select& select, const ReadVerdict& verdict);

@@ -33,7 +33,7 @@ ClusterSetup ShippedSetup(Prng& random) {
 }
 
 void RunOnVms(bool long_lease, ClusterSetup* setup) {
-  setup->pauses_stop_clocks = setup->confirms_reads = true;
+  setup->pauses_stop_clocks = true;
   if (!long_lease) return;
   setup->lease_us = 8'000'000;
   setup->fast_failover = false;

@@ -238,7 +238,7 @@ class Session {
   void SendRequest(fuzz::Input& input) {
     auto request = input.Take<wire::Request>();
     request.type =
-        static_cast<wire::RequestType>(1 + static_cast<int>(request.type) % 17);
+        static_cast<wire::RequestType>(1 + static_cast<int>(request.type) % 18);
     request.shard = 0;
     request.unsettled = 0;
     request.epoch = kEpoch;

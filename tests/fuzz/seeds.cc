@@ -98,6 +98,7 @@ std::string Client(uint8_t members) {
          Request(wire::RequestType::kPut, 6, "hh\1\1f\1v", wire::kTypedValue) +
          Request(wire::RequestType::kEdit, 7, "hhi\1\1n\2-1r\1\1f") +
          Request(wire::RequestType::kSelect, 0, "h\1n\1f") +
+         Request(wire::RequestType::kVoucher, 0, "") +
          Request(wire::RequestType::kReadLog, 0, "");
 }
 

@@ -78,18 +78,19 @@ void AddFailover(Options* options, bool* waits_for_lease, const char* shown) {
 }
 
 void AddReads(Options* options, bool* confirms_reads, const char* shown) {
-  options->Add("reads", "leased|confirmed", shown,
-               "how a replica proves that a linearizable read is current: by a "
-               "lease, which trusts its clock, or by a round trip to all other "
-               "replicas, which is also safe in a paused VM",
-               [confirms_reads](std::string_view text) -> absl::Status {
-                 if (text != "leased" && text != "confirmed") {
-                   return absl::InvalidArgumentError(
-                       "it must be `leased` or `confirmed`");
-                 }
-                 *confirms_reads = text == "confirmed";
-                 return absl::OkStatus();
-               });
+  options->Add(
+      "reads", "leased|confirmed", shown,
+      "how a replica proves that a linearizable read is current: by a "
+      "round trip to all other replicas for each read (confirmed), or "
+      "only if the clocks of two machines do not vouch for the read (leased)",
+      [confirms_reads](std::string_view text) -> absl::Status {
+        if (text != "leased" && text != "confirmed") {
+          return absl::InvalidArgumentError(
+              "it must be `leased` or `confirmed`");
+        }
+        *confirms_reads = text == "confirmed";
+        return absl::OkStatus();
+      });
 }
 
 void AddSyncs(Options* options, bool* syncs_majority, const char* shown) {

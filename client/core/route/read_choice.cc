@@ -46,12 +46,14 @@ bool IsOverloaded(const Link& near, const Shard& shard,
   return excess_ns > 0 && is_quicker(shard.primary) && is_quicker(shard.home);
 }
 
-[[gnu::noinline]] ReadChoice ChooseNear(const Shard& shard,
+[[gnu::noinline]] ReadChoice ChooseNear(const Shard& shard, bool other_kernel,
                                         const TransferPace& far_pace,
                                         int64_t now_ns) {
   ReadChoice choice;
   Link* best = shard.primary;
   const auto compare = [&](Link* member) {
+    // Its confirmation would take at least as long as a get at the primary.
+    if (other_kernel && shard.ConfirmsAllReads(member)) return;
     // Only a connection tells how far a server is.
     if (IsAvailable(member, now_ns, &choice) && IsNearer(*member, *best))
       best = member;
@@ -62,6 +64,28 @@ bool IsOverloaded(const Link& near, const Shard& shard,
   if (best == shard.primary || IsOverloaded(*best, shard, far_pace, now_ns))
     return choice;
   return {ReadChoice::Route::kNear, best, choice.wanted};
+}
+
+// The primary would confirm the read with all other members. So a get at the
+// nearest of them takes no longer, and needs a third of the messages.
+[[gnu::noinline]] ReadChoice ChooseOtherKernel(const Shard& shard,
+                                               int64_t now_ns) {
+  ReadChoice choice;
+  Link* best = nullptr;
+  const auto compare = [&](Link* member) {
+    if (!shard.ConfirmsAllReads(member) &&
+        IsAvailable(member, now_ns, &choice) &&
+        (best == nullptr || IsNearer(*member, *best))) {
+      best = member;
+    }
+  };
+  compare(shard.home);
+  // Another connection is worth its cost only if it might be clearly nearer.
+  const bool is_settled =
+      best != nullptr ? !IsFar(best) : choice.wanted != nullptr;
+  if (!is_settled) std::ranges::for_each(shard.members, compare);
+  if (best == nullptr) return choice;
+  return {ReadChoice::Route::kOtherKernel, best, choice.wanted};
 }
 
 // The replica that owes the client least. A client that waits for each reply is
@@ -100,8 +124,10 @@ WHALE_INLINE ReadChoice ChooseReader(const Shard& shard, ReadRoutes routes,
   // Only fabrics without the other two routes have this one.
   if (routes.spread) return ChooseSpread(shard, now_ns);
   WHALE_DCHECK(shard.home != nullptr);
+  if (routes.other_kernel && shard.ConfirmsAllReads(shard.primary))
+    return ChooseOtherKernel(shard, now_ns);
   if (routes.near) {
-    choice = ChooseNear(shard, far_pace, now_ns);
+    choice = ChooseNear(shard, routes.other_kernel, far_pace, now_ns);
     if (choice.backup != nullptr) return choice;
   }
   if (routes.home && shard.home != shard.primary &&

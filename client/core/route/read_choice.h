@@ -21,10 +21,13 @@ struct ReadRoutes {
   bool near = false;
   bool home = false;
   bool spread = false;
+  // The value is so small that it may as well cross the network, if a member on
+  // the client's kernel would have to confirm the read.
+  bool other_kernel = false;
 };
 
 struct ReadChoice {
-  enum class Route : uint8_t { kPrimary, kNear, kHome, kSpread };
+  enum class Route : uint8_t { kPrimary, kNear, kHome, kSpread, kOtherKernel };
 
   Route route = Route::kPrimary;
   Link* backup = nullptr;  // connected; null for kPrimary

@@ -26,6 +26,7 @@ class ReadHabits {
   // Those of a bundle, besides the one that OnGet counts.
   void OnFurtherGets(uint32_t count) { pull_ -= std::min(pull_, count); }
   void OnValue(size_t bytes) { mean_bytes_ = (7 * mean_bytes_ + bytes) / 8; }
+  size_t mean_bytes() const { return mean_bytes_; }
 
   // Counts a get, and returns true if it should go home. `in_flight`: all
   // operations of the client.

@@ -54,6 +54,7 @@ class Replies {
       const Attempt& attempt, const fabric::Event& event, wire::Result result);
   [[gnu::noinline]] void OnLateReply(Attempt* attempt,
                                      const wire::Reply& reply);
+  void OnVoucher(const Attempt& attempt, const wire::Reply& reply);
   void OnAnswer(PendingOperation* operation, const wire::Reply& reply,
                 uint64_t asked_epoch);
   void OnOutcome(PendingOperation* operation, const wire::Reply& reply);
