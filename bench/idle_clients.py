@@ -80,6 +80,7 @@ def start(cluster: Cluster, uses_tls: bool) -> dict[str, str]:
     options = {"cluster": cluster.address, "timeout": "60s", "buffer-bytes": "4194304"}
     cluster.lease = None
     cluster.use_tcp()
+    cluster.use_own_kernels()
     if uses_tls:
         access = cluster.directory / "access"
         run(ROOT / "deploy/make_access.sh", access, "localhost")

@@ -78,8 +78,9 @@ absl::Status Cluster::Form() {
     WHALE_RETURN_IF_ERROR(AddServer(id));
   }
   WHALE_ASSIGN_OR_RETURN(client_fabric_, fabric::CreateShmFabric({}));
-  client_ = std::make_unique<client::Core>(client::CoreOptions{},
-                                           client_fabric_.get(), &clock_, this);
+  client_ =
+      std::make_unique<client::Core>(client::CoreOptions{.kernel = UINT64_MAX},
+                                     client_fabric_.get(), &clock_, this);
   bool written = false;
   client_->Submit({.type = client::OperationType::kPut, .key = "first"},
                   [&](const client::OperationResult& result) {
@@ -131,6 +132,7 @@ absl::Status Cluster::AddServer(uint32_t id) {
       node::Server::Create(
           {.id = ServerId(id),
            .incarnation = Incarnation(id),
+           .kernel = id,
            .busy_gets = options_.spreads_gets ? 0 : UINT32_MAX},
           server->fabric.get(), server->pool.get(), &clock_, server.get()));
   servers_.push_back(std::move(server));

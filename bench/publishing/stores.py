@@ -86,13 +86,14 @@ class Whale(Store):
             cluster.coordinator_flags += ["--failover", "lease"]
         else:
             cluster.lease = None
+        self.members = range(1, conditions.replicas + 1)
         if network:
             cluster.use_network(network)
         elif fabric == "tcp":
             cluster.use_tcp()
+            cluster.use_own_kernels(self.members)
         if access:
             cluster.use_tls(access)
-        self.members = range(1, conditions.replicas + 1)
         disks = _disks(conditions)
         cluster.disks = dict(zip(self.members, disks))
         cluster.start(0, *self.members)

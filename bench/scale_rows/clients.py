@@ -111,6 +111,7 @@ def measure_crowd(whale: str, directory: Path, port: int, count: int,
     cluster = CrowdedCluster(whale, directory, port)
     with cluster:
         cluster.use_tcp()
+        cluster.use_own_kernels()
         if not tls:  # as between hosts, where nobody asks the kernel who is calling
             cluster.coordinator_flags.append("--allow-plaintext")
         options = {"cluster": cluster.address, **(cluster.secure() if tls else {})}

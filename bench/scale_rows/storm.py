@@ -94,6 +94,7 @@ def measure(whale: str, directory: Path, port: int, fraction: float) -> dict[str
     with Cluster(whale, directory, port) as cluster:
         cluster.domain = "disk"
         cluster.use_tcp()
+        cluster.use_own_kernels()
         cluster.start()
         cluster.wait_until_served_by(*SERVERS)
         cluster.start_gateway(port + 1, "--timeout", f"{TIMEOUT_SECONDS}s")

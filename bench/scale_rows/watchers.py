@@ -25,6 +25,7 @@ def measure(whale: str, directory: Path, port: int, fraction: float) -> dict[str
     records = b"".join(b"session/%d\t%s\n" % (i, b"s" * 1000) for i in range(20_000))
     with Cluster(whale, directory, port, shards=3) as cluster:
         cluster.use_tcp()
+        cluster.use_own_kernels()
         cluster.start()
         cluster.wait_until_served_by(*SERVERS)
         pids: dict[str, int] = {}

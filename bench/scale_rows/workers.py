@@ -54,6 +54,7 @@ def measure(whale: str, directory: Path, port: int, fraction: float) -> dict[str
         cluster.server_flags = ["--shards", str(workers), "--workers", str(workers),
                                 "--pool-bytes", "72MiB"]
         cluster.use_tcp()
+        cluster.use_own_kernels()
         began = time.monotonic()
         cluster.start()
         wait_for("all shards", lambda: is_healthy(cluster))

@@ -11,8 +11,9 @@
 #   rxe_here                    soft-RoCE over a link that leads nowhere
 #   make_hosts N                namespaces h1 .. hN, joined by a bridge, each
 #                               with soft-RoCE; addresses: host_address
-#   on_host I COMMAND...        runs in namespace hI; `exec` in a subshell
-#                               before it for a process that is to be killed
+#   on_host I COMMAND...        runs in namespace hI, with its own boot id.
+#                               For a process that is to be killed, use
+#                               `exec "$as_host" hI` in a subshell
 #   host_address I [6]          its IPv4 or IPv6 address
 #   cut_host I, join_host I     pulls and plugs its cable
 #   wait_until S COMMAND...     retries for S seconds; fails with the command
@@ -26,6 +27,7 @@ export WHALE_ALLOW_PLAINTEXT=true
 : "${port:=7400}" "${lease=}" "${await_seconds:=300}"
 # shellcheck source=tests/support/cluster.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../support/cluster.sh"
+as_host=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../support/as_host.sh")
 
 wait_until() { # seconds command...
   retry_for "$@" || { echo "gave up waiting for: ${*:2}" >&2 && return 1; }
@@ -101,7 +103,7 @@ host_address() { # I [6]
 on_host() { # I command...
   local host=h$1
   shift
-  ip netns exec "$host" "$@"
+  "$as_host" "$host" "$@"
 }
 
 make_hosts() { # N

@@ -39,6 +39,7 @@ class Hosts(Cluster):
         self.address = f"{address_of(COORDINATOR)}:{PORT}"
         self.coordinator_flags += ["--host", address_of(COORDINATOR), *policy]
         self.server_flags = ["--shards", "1", "--pool-bytes", "256MiB"]
+        self.use_own_kernels()
 
     def start(self, *members, whale=""):
         for member in members:

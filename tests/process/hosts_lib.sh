@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Four hosts for tests: network namespaces on one switch. Each has its own name on
+# Four hosts for tests: network namespaces on one switch. Each has its own boot id, and its own name on
 # loopback, as on Debian. Sourced, with WHALE as $1 and the addresses of the
 # coordinators in $coordinators. ${names[N]} has further names of host N, if any.
 # With network=bad, packets go through bad_network.py instead of the switch.
@@ -10,8 +10,9 @@ whale=$(realpath "$1")
 : "${coordinators:?}"
 deploy=$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../../deploy
 readme=$deploy/../docs/deploy.md
+as_host=$deploy/../tests/support/as_host.sh
 # shellcheck disable=SC2034
-readonly whale readme deploy HOSTS=4 SHARDS=3
+readonly whale readme deploy as_host HOSTS=4 SHARDS=3
 tag=whale-$$
 readonly tag
 : "${lease:=2s}"
@@ -33,7 +34,7 @@ explain_failure() { client status 2>&1 | head -n 40; }
 on() { # HOST COMMAND...
   local host=$1
   shift
-  ip netns exec "$tag-$host" "$@"
+  "$as_host" "$tag-$host" "$@"
 }
 
 # An attempt that is repeated anyway ends sooner.
@@ -87,7 +88,7 @@ fi
 # so that signals reach the program.
 start_on() { # HOST NAME COMMAND...
   # shellcheck disable=SC2016
-  local prefix=(ip netns exec "$tag-$1" unshare --uts sh -c 'hostname "$0"; exec "$@"' "host$1")
+  local prefix=("$as_host" "$tag-$1" unshare --uts sh -c 'hostname "$0"; exec "$@"' "host$1")
   start "${@:2}"
 }
 

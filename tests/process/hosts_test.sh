@@ -7,6 +7,8 @@
 #
 #   hosts_test.sh WHALE
 coordinators=host1:7400
+# These hosts stand for containers of one machine, which the status must notice.
+export HOST_KERNEL=shared
 # shellcheck source=tests/process/hosts_lib.sh
 source "$(dirname "$0")/hosts_lib.sh"
 

@@ -44,6 +44,9 @@ boot() { # DISK WHALE
   local directory unit hosts name
   hosts=$(</etc/hosts)
   mkdir -p "$DISK"/{home,log,enabled}
+  # The host's own /proc hides the boot id of as_host.sh.
+  [[ -e $DISK/boot_id ]] || cat /proc/sys/kernel/random/uuid >"$DISK/boot_id"
+  mount --bind "$DISK/boot_id" /proc/sys/kernel/random/boot_id
   for directory in /etc /usr /var/lib; do
     mkdir -p "$DISK"/{upper,work}"$directory"
     mount -t overlay overlay "$directory" \

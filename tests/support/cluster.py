@@ -18,9 +18,10 @@ import subprocess
 import sys
 import time
 from pathlib import Path
-from typing import Any, Iterator, Optional, Self, TypeVar
+from typing import Any, Iterable, Iterator, Optional, Self, TypeVar
 
 from support.disks import Disk
+from support.native import compiled
 from support.network import Network, address_of
 from support.peers import tls_flags
 from support.processes import (DEADLINE_SECONDS, Process, Processes, accepts, children_of,
@@ -88,6 +89,8 @@ class _Commands:
         self.network: Optional[Network] = None
         self.prefix: list[str] = []  # a command that runs the processes started from now on
         self.disks: dict[object, Disk] = {}  # of the members whose disk is imitated
+        # Of the members and spawned commands that seem to run on another kernel than this process.
+        self.kernels: dict[object, object] = {}
 
     def command_line(self, *words: object, whale: str = "", host: int = 0) -> list[object]:
         """Of a client of this cluster. `host`: of its network."""
@@ -124,6 +127,11 @@ class _Commands:
 
     def _launch(self, name: object, whale: str, words: Any, **environment: str) -> Process:
         disk = self.disks[name].prefix() if name in self.disks else []
+        if name in self.kernels:
+            boot_id = self.directory / f"boot-id-{name}"
+            boot_id.write_text(f"kernel{self.kernels[name]}\n")
+            environment.update(LD_PRELOAD=compiled("own_kernel", "-shared", "-fPIC", "-ldl"),
+                               BOOT_ID_FILE=str(boot_id))
         # Only if it is asked to stop does `whale dev` delete its data.
         return self.children.launch(
             name, *self._host_of(name), *self.prefix, *disk, whale or self.whale, *words,
@@ -202,6 +210,10 @@ class Cluster(_Commands):
 
     def use_tcp(self) -> None:
         self.server_flags += ["--fabric", "tcp", "--fabric-listen", "127.0.0.1:0"]
+
+    def use_own_kernels(self, servers: Iterable[int] = SERVERS) -> None:
+        """For members that stand for hosts. On one kernel, servers would trust their own leases."""
+        self.kernels.update({member: member for member in (COORDINATOR, *servers)})
 
     def use_tls(self, access: Path) -> None:
         """Mutual TLS and tokens, from a directory of deploy/make_access.sh."""

@@ -62,6 +62,10 @@ class FaultyCluster(Cluster):
     lease = None
     domain = None
 
+    def use_tcp(self) -> None:
+        super().use_tcp()
+        self.use_own_kernels()
+
     def use_disks(self) -> None:
         """Call it before the servers start."""
         self.server_flags += ["--domain", "disk"]

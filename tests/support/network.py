@@ -8,12 +8,14 @@ import json
 import os
 import shutil
 from contextlib import ExitStack, contextmanager
+from pathlib import Path
 from typing import Iterator, Self
 
 from support.packets import Switch, enter, open_device
 from support.processes import Failure, run
 
 SUBNET = "10.213.0"
+AS_HOST = Path(__file__).resolve().with_name("as_host.sh")
 _numbers = itertools.count()
 
 
@@ -51,8 +53,8 @@ class Network:
         return f"{self._prefix}-{host}"
 
     def at(self, host: int, *words: object) -> list[str]:
-        """Returns the command that runs `words` on the host."""
-        return ["ip", "netns", "exec", self.namespace(host), *map(str, words)]
+        """Returns the command that runs `words` on the host, with the host's own boot id."""
+        return [str(AS_HOST), self.namespace(host), *map(str, words)]
 
     @contextmanager
     def on(self, host: int) -> Iterator[None]:

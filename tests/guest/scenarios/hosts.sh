@@ -65,7 +65,7 @@ cut_and_join() { # host
 start_client() { # number arguments...
   local number=$1
   shift
-  exec ip netns exec h$CLIENT_HOST \
+  exec "$as_host" h$CLIENT_HOST \
     "$WHALE_BUILD/tests/process_test_client" --cluster $COORDINATOR \
     --history "out/history.$number" --client "$number" --seed "$number" \
     --keys $KEYS --in-flight 8 --timeout-ms 5000 "$@"
@@ -116,13 +116,13 @@ inside() {
   echo "== Durable writes over IPv6 =="
   persist_over_ipv6
   local i
-  prefix=(ip netns exec "h$CLIENT_HOST")
+  prefix=("$as_host" "h$CLIENT_HOST")
   start_coordinator --host 0.0.0.0 --replicas 3 --shards $SHARDS --lease 2s
   for i in 1 2 3; do
     device_dax $((i - 1))
     mkdir -p "/run/whale/server-$i"
     ln -s "$DAX_DEVICE" "/run/whale/server-$i/pool"
-    prefix=(ip netns exec "h$i")
+    prefix=("$as_host" "h$i")
     start_server "$i" --dir "/run/whale/server-$i" --coordinator $COORDINATOR \
       --http-port 7410 --shards $SHARDS --domain pmem --fabric verbs
   done
