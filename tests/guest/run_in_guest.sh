@@ -8,6 +8,8 @@
 #   --drive IMAGE    a virtio disk on a raw file, or on an NBD URI
 #   --share DIR      DIR, at the same path, keeps what the guest writes there;
 #                    all its other writes vanish with it
+#   --tap DEVICE     a virtio NIC on this tap device; by default there is no network
+#   --monitor PATH   QEMU's monitor on the FIFOs PATH.in and PATH.out
 #   --layer          with the newer RDMA libraries over the machine's own
 #   --timeout S      kill the guest after S seconds (300)
 #   --memory SIZE    3G by default
@@ -28,7 +30,7 @@ kernel_arguments="console=ttyS0 quiet panic=-1 mitigations=off"
 kernel_arguments+=" no_timer_check tsc=reliable nowatchdog"
 readonly kernel_arguments
 
-usage() { sed -n '2,22s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"; }
+usage() { sed -n '2,24s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"; }
 
 nvdimms=()
 drive=
@@ -38,12 +40,15 @@ timeout_seconds=300
 memory=3G
 cpus=2
 pid_file=
+devices=()
 machine=(-accel tcg,thread=multi,tb-size=512 -cpu max)
 while [[ $# -gt 0 ]]; do
   case $1 in
     --nvdimm) nvdimms+=("$(realpath "$2")") && shift ;;
     --drive) drive=$2 && shift ;;
     --share) share=$(realpath "$2") && shift ;;
+    --tap) devices+=(-nic "tap,ifname=$2,script=no,downscript=no,model=virtio-net-pci") && shift ;;
+    --monitor) devices+=(-monitor "pipe:$2") && shift ;;
     --layer) layer=1 ;;
     --timeout) timeout_seconds=$2 && shift ;;
     --memory) memory=$2 && shift ;;
@@ -76,7 +81,7 @@ folder() { # tag directory options
   printf '%s' "local,path=$(comma "$2"),mount_tag=$1,security_model=none$3"
 }
 
-options=("${machine[@]}" -smp "$cpus" -nodefaults -display none -no-reboot
+options=("${machine[@]}" "${devices[@]}" -smp "$cpus" -nodefaults -display none -no-reboot
   -kernel "$guest_dir/kernel/vmlinuz" -initrd "$guest_dir/initrd"
   -append "$kernel_arguments"
   -device virtio-serial-pci -chardev stdio,id=output,signal=off

@@ -5,11 +5,13 @@ it again, raises its version, and switches `--syncs majority` on.
   rolling_upgrade.py OLD_WHALE NEW_WHALE
 
 Clients of both releases count in their own keys all the time, through a
-gateway of their release. No acknowledged count may be lost or doubled. At each
+gateway of their release. No acknowledged count may be lost or doubled. Busy
+readers at the other release's gateway must never get an older count. At each
 step, the commands of both releases must work, and their gateways change the
 same hashes and sets. tests/full.sh builds OLD_WHALE.
 
 WHALE_TEST_FABRIC names the fabrics, by default shm and tcp. tests/verbs/on_mock.sh sets it.
+The last fabric runs a second time with `--failover lease`.
 """
 import json
 import os
@@ -65,6 +67,25 @@ class Counter(threading.Thread):
         wait_for(self.key, lambda: self.failure or self.count >= goal)
         if self.failure:
             raise AssertionError(self.failure)
+
+
+class Reader(Counter):
+    """Reads another client's count so often that its gateway asks for vouchers."""
+
+    def __init__(self, port: int, writer: Counter) -> None:
+        super().__init__(port, padding_bytes=0)
+        self.writer = writer
+        self.key = writer.key
+
+    def run(self) -> None:
+        try:
+            while not self.stops.wait(0.002):
+                acknowledged = self.writer.count
+                if (found := int(self.client.get(self.key) or 0)) < acknowledged:
+                    raise ValueError(f"{found} was read after {acknowledged} was acknowledged")
+                self.count += 1
+        except (redis.RedisError, ValueError) as error:
+            self.failure = f"the reader of {self.key}: {error}"
 
 
 def start_counters(stack: ExitStack, cluster: Cluster, whale: str,
@@ -202,7 +223,16 @@ def end_old_clients(cluster: Cluster, old: str, new: str) -> None:
     use_commands(cluster, old, "old-again")
 
 
-def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
+def stop_readers(readers: list[Reader]) -> None:
+    for reader in readers:
+        reader.stops.set()
+        reader.join()
+        if reader.failure:
+            raise AssertionError(reader.failure)
+    print(f"{sum(reader.count for reader in readers)} reads, none stale")
+
+
+def upgrade(old: str, new: str, fabric: str, failover: str, work: Path, port: int) -> None:
     # The coordinator is upgraded last on one fabric, and first on the others.
     order = ([*SERVERS, COORDINATOR] if fabric == "shm"
              else [COORDINATOR, *SERVERS])
@@ -218,13 +248,18 @@ def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
     with ExitStack() as stack:
         cluster = stack.enter_context(Cluster(old, work, port, shards=2))
         cluster.lease = None  # as the release ships it
+        cluster.coordinator_flags += ["--failover", failover]
         cluster.server_flags += ["--fabric", fabric, "--domain", "disk"]
         if fabric != "shm":
             cluster.server_flags += ["--fabric-listen", "127.0.0.1:0"]
+            cluster.use_own_kernels()
         cluster.start()
         cluster.wait_until_served_by(*SERVERS)
         counters = start_counters(stack, cluster, old, port + 1)
         counters += start_counters(stack, cluster, new, port + 2)
+        readers = [Reader(port + 2, counters[0]), Reader(port + 1, counters[len(PADDING_BYTES)])]
+        for reader in readers:
+            reader.start()
         collections = Collections((port + 1, port + 2))
         for step, (member, whale) in enumerate(steps):
             if step == raise_at:
@@ -235,13 +270,14 @@ def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
             cluster.stop(member)
             cluster.start(member, whale=whale)
             cluster.wait_until_served_by(*SERVERS)
-            for counter in counters:
+            for counter in counters + readers:
                 counter.wait_for_progress()
             use_commands(cluster, old, f"old{step}")
             use_commands(cluster, new, f"new{step}")
             collections.use()
-            print(f"{fabric}: member {member} runs {whale}", flush=True)
+            print(f"{fabric}, {failover} failover: member {member} runs {whale}", flush=True)
         expect_disks_per_write(cluster, new, 2)
+        stop_readers(readers)
         for counter in counters:
             counter.stops.set()
             counter.join()
@@ -258,9 +294,10 @@ def upgrade(old: str, new: str, fabric: str, work: Path, port: int) -> None:
 
 def main(old: str, new: str) -> None:
     port = reserve_ports()
-    for fabric in os.environ.get("WHALE_TEST_FABRIC", "shm tcp").split():
+    fabrics = os.environ.get("WHALE_TEST_FABRIC", "shm tcp").split()
+    for fabric, failover in [*((fabric, "fast") for fabric in fabrics), (fabrics[-1], "lease")]:
         with tempfile.TemporaryDirectory() as work:
-            upgrade(old, new, fabric, Path(work), port)
+            upgrade(old, new, fabric, failover, Path(work), port)
 
 
 if __name__ == "__main__":
