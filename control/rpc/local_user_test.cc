@@ -142,6 +142,32 @@ TEST_P(LocalUserTest, PeerThatHasClosedItsSocketIsNotTakenForRoot) {
             absl::StatusCode::kPermissionDenied);
 }
 
+TEST_P(LocalUserTest, PeerThatHasResetIsRefusedWithoutTheTable) {
+  Connection connection(GetParam().family, GetParam().mapped);
+  EXPECT_EQ(TrustedUsers::CheckAtOnce(connection.Peer(), connection.Address()),
+            absl::OkStatus());
+  const linger reset{.l_onoff = 1, .l_linger = 0};
+  ASSERT_EQ(setsockopt(connection.client(), SOL_SOCKET, SO_LINGER, &reset,
+                       sizeof(reset)),
+            0);
+  connection.CloseClient();
+  EXPECT_EQ(TrustedUsers::CheckAtOnce(connection.Peer(), connection.Address())
+                .value_or(absl::OkStatus())
+                .code(),
+            absl::StatusCode::kPermissionDenied);
+}
+
+TEST_P(LocalUserTest, AnotherUserIsNotDecidedAtOnce) {
+  if (geteuid() != 0) GTEST_SKIP() << "needs root, to become another user";
+  Connection connection(GetParam().family, GetParam().mapped);
+  ASSERT_EQ(fchown(connection.client(), kNobody, kNobody), 0);
+  EXPECT_FALSE(
+      TrustedUsers::CheckAtOnce(connection.Peer(), connection.Address()));
+  EXPECT_EQ(
+      TrustedUsers().Check(connection.Peer(), connection.Address()).code(),
+      absl::StatusCode::kPermissionDenied);
+}
+
 INSTANTIATE_TEST_SUITE_P(Addresses, LocalUserTest,
                          testing::Values(Case{AF_INET, false},
                                          Case{AF_INET, true},

@@ -26,9 +26,15 @@ void OnGrpcMessage(gpr_log_func_args* args) {
   const bool is_fatal = message.starts_with("assertion failed") ||
                         message.starts_with("API misuse");
   if (const GrpcLog log = grpc_log; log != nullptr) {
-    const GrpcLogKind usual =
-        IsGrpcVerbose() ? GrpcLogKind::kAskedFor : GrpcLogKind::kNoise;
-    log(is_fatal ? GrpcLogKind::kFatal : usual,
+    GrpcLogKind kind = GrpcLogKind::kNoise;
+    if (is_fatal) {
+      kind = GrpcLogKind::kFatal;
+    } else if (IsGrpcVerbose()) {
+      kind = GrpcLogKind::kAskedFor;
+    } else if (message.starts_with("Handshake failed with fatal error")) {
+      kind = GrpcLogKind::kFailedHandshake;
+    }
+    log(kind,
         absl::StrCat(args->message, " (", args->file, ":", args->line, ")"));
   } else if (is_fatal) {
     std::fprintf(stderr, "gRPC: %s (%s:%d)\n", args->message, args->file,

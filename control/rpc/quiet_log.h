@@ -18,6 +18,7 @@ enum class GrpcLogKind : uint8_t {
   kNoise,
   kAskedFor,  // by GRPC_VERBOSITY
   kFatal,
+  kFailedHandshake,  // of TLS; anybody can cause these
 };
 using GrpcLog = void (*)(GrpcLogKind kind, std::string_view text);
 

@@ -1,6 +1,7 @@
 #include "control/rpc/user_cache.h"
 
 #include <atomic>
+#include <chrono>
 #include <memory>
 #include <string>
 
@@ -47,6 +48,17 @@ TEST(UserCacheTest, EachCallGetsANewReply) {
   UserCache cache(LookUpIn(std::make_shared<Database>()), absl::Hours(1));
   EXPECT_EQ(NameOf(cache, 7), "reply 1");
   EXPECT_EQ(NameOf(cache, 7), "reply 2");
+}
+
+TEST(UserCacheTest, CallersThatHaveQueuedShareOneLookup) {
+  UserCache cache(LookUpIn(std::make_shared<Database>()), absl::Hours(1));
+  EXPECT_EQ(NameOf(cache, 7), "reply 1");
+  const UserCache::TimePoint queued = std::chrono::steady_clock::now();
+  while (std::chrono::steady_clock::now() == queued) {
+  }
+  for (int i = 0; i < 3; ++i) {
+    EXPECT_EQ(cache.Await(7, queued).value_or(UserEntry()).name, "reply 2");
+  }
 }
 
 TEST(UserCacheTest, HungLookupIsNeitherAwaitedNorRepeatedNorLost) {

@@ -15,6 +15,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "common/file_descriptor.h"
+#include "common/log_limit.h"
 #include "common/memory_loss.h"
 #include "common/printable.h"
 #include "common/units.h"
@@ -67,6 +68,13 @@ void FlushBeforeCrash(int signal, siginfo_t* info, void* /*context*/) {
 }
 
 void LogForGrpc(control::GrpcLogKind kind, std::string_view text) {
+  if (kind == control::GrpcLogKind::kFailedHandshake) {
+    static LogLimit& limit = *new LogLimit;
+    const std::string why(text);
+    if (!limit.Admit(why)) return;
+    return Log(LogLevel::kWarning, "a TLS handshake has failed",
+               {{"why", why}});
+  }
   constexpr LogLevel kLevels[] = {LogLevel::kDebug, LogLevel::kInfo,
                                   LogLevel::kError};
   Log(kLevels[static_cast<size_t>(kind)], "gRPC",

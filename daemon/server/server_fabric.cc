@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <memory>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "common/address.h"
+#include "common/log_limit.h"
 #include "common/processor.h"
 #include "common/socket_address.h"
 #include "common/status_macros.h"
@@ -172,6 +174,13 @@ absl::StatusOr<fabric::TcpOptions> TcpOptionsOf(
   WHALE_ASSIGN_OR_RETURN(tcp.tls, control::TcpTlsOf(security.tls));
   tcp.allow_plaintext = security.allow_plaintext;
   tcp.max_connections = ConnectionsFor(RaiseOpenFileLimit());
+  tcp.on_failed_handshake = [limit = std::make_shared<LogLimit>()](
+                                const std::string& caller,
+                                const std::string& why) {
+    if (!limit->Admit(why)) return;
+    Log(LogLevel::kWarning, "a TLS handshake has failed",
+        {{"caller", caller}, {"why", why}});
+  };
   if (domain->survives() == pmem::Survives::kPower)
     pmem::LetPeersFlush(domain, &tcp);
   return tcp;

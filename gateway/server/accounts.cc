@@ -11,9 +11,6 @@
 namespace whale::gateway {
 namespace {
 
-// Each has a connection to every server, two threads and a buffer.
-constexpr size_t kMostAccounts = 16;
-
 std::atomic<uint64_t> refused_accounts = 0;
 
 }  // namespace
@@ -46,7 +43,7 @@ Account* Accounts::Find(const std::string& token) const {
 
 absl::StatusOr<Account*> Accounts::Add(std::string token,
                                        std::unique_ptr<Client> client) {
-  if (all_.size() >= kMostAccounts) {
+  if (all_.size() >= kMaxTokens + (Find("") != nullptr ? 1 : 0)) {
     const auto unused =
         std::find_if(all_.begin(), all_.end(), [](const auto& account) {
           return account->users == 0 && account->client->in_flight() == 0;
@@ -54,7 +51,7 @@ absl::StatusOr<Account*> Accounts::Add(std::string token,
     if (unused == all_.end()) {
       ++refused_accounts;
       return absl::ResourceExhaustedError(absl::StrCat(
-          "clients of this gateway use ", kMostAccounts,
+          "clients of this gateway use ", kMaxTokens,
           " different tokens already; start another gateway for others"));
     }
     all_.erase(unused);

@@ -57,10 +57,14 @@ struct Account {
 
 class Accounts {
  public:
+  // Besides the gateway's own. Each account has a connection to every server,
+  // two threads and a buffer.
+  static constexpr size_t kMaxTokens = 16;
+
   // Returns nullptr if there is none yet.
   Account* Find(const std::string& token) const;
-  // Makes room by closing an account that nobody uses. Errors:
-  // kResourceExhausted: all are in use.
+  // An empty token stands for the gateway's own. Makes room by closing an
+  // account that nobody uses. Errors: kResourceExhausted: all are in use.
   absl::StatusOr<Account*> Add(std::string token,
                                std::unique_ptr<Client> client);
 

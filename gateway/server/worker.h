@@ -46,6 +46,8 @@ struct Guest {
   std::string address;
   bool is_trusted = false;  // has the gateway's own rights
   bool is_on_sentinel_port = false;
+  // Not empty: it only gets this reply, and does not count in Facts::clients.
+  std::string refusal;
 };
 
 class Worker {
@@ -56,6 +58,7 @@ class Worker {
     Stats* stats;  // this worker's
     Opener* opener;
     Monitor* monitor;
+    RefusalLog* refusals;
     // Complete before the first client is admitted.
     const std::vector<std::unique_ptr<Worker>>* workers;
   };
@@ -80,6 +83,8 @@ class Worker {
     tasks_.Post([this] { tasks_.TickAt(0); });
   }
   size_t clients() const { return clients_.load(std::memory_order_relaxed); }
+  // Those of them that have a refusal.
+  size_t refused_clients() const { return refused_clients_; }
 
  private:
   void Run();
@@ -122,6 +127,7 @@ class Worker {
   const FileDescriptor epoll_;
 
   std::atomic<size_t> clients_ = 0;
+  std::atomic<size_t> refused_clients_ = 0;
 
   BootClock clock_;
   AdaptiveSpin spin_{&clock_, AdaptiveSpin::kMostNs};

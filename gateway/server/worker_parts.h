@@ -9,6 +9,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "gateway/server/ready_list.h"
+#include "gateway/server/refusal_log.h"
 #include "gateway/server/side_thread.h"
 #include "gateway/server/store_clients.h"
 #include "gateway/server/worker_tasks.h"
@@ -34,6 +35,7 @@ struct WorkerParts {
   StoreClients* store;
   ReadyList* ready;
   SideThread* side;
+  RefusalLog* refusals;
   const bool* is_pausing;  // see Worker::Pause
   absl::AnyInvocable<void(Session::Host::ClientsDone) const> list_clients;
 };
