@@ -88,8 +88,12 @@ absl::StatusOr<ycsb::CoreWorkload> ResolveYcsbWorkload(
         "50 % reads, zipfian. YCSB's CoreWorkload has readproportion=0.95, "
         "updateproportion=0.05 and requestdistribution=uniform");
   }
-  // Unlike the property, the flag may ask for no operations.
-  if (options.Given("operations")) core.run.operations = run.operations;
+  if (options.Given("operations")) {
+    // Beside a time limit, 0 means no limit, as for the property. Without one,
+    // the flag may ask for no operations, to run only --verify.
+    const bool is_timed = run.operations == 0 && core.run.max_time_ns != 0;
+    core.run.operations = is_timed ? ycsb::kNoOperationLimit : run.operations;
+  }
   return core;
 }
 

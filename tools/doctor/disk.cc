@@ -98,7 +98,10 @@ absl::StatusOr<DiskSpeed> Measure(const pmem::TemporaryFile& file) {
 }
 
 std::string Milliseconds(double us) {
-  return absl::StrFormat("%.2g ms", us / 1000);
+  // From 100 on, two digits would need an exponent.
+  const double ms = us / 1000;
+  return ms < 10 ? absl::StrFormat("%.2g ms", ms)
+                 : absl::StrFormat("%.0f ms", ms);
 }
 
 Finding Explain(const std::string& what, const DiskSpeed& speed) {

@@ -42,6 +42,7 @@ Registry::Answer Registry::OnReport(const proto::ServerReport& report,
     const bool newer = report.sequence() > state.report.sequence();
     // A stream that was opened again says the same once more: it is there.
     if (!newer && state.attached) return {Verdict::kIgnored, ""};
+    if (!Present(state.id(), silence_ns, now_ns)) state.returned_ns = now_ns;
     if (newer) {
       Accept(state, report, now_ns);
     } else {
@@ -83,6 +84,7 @@ Registry::Answer Registry::OnRival(ServerState& state,
 void Registry::Accept(ServerState& state, const proto::ServerReport& report,
                       int64_t now_ns) {
   const bool first = state.incarnation() == 0;
+  if (first) state.returned_ns = now_ns;
   if (first || report.data_progress() != state.progress) {
     state.progress = report.data_progress();
     state.progress_ns = now_ns;

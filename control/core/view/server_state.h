@@ -11,10 +11,11 @@ namespace whale::control {
 
 // One server id and the process that holds it now, or held it last.
 struct ServerState {
-  proto::ServerReport report;     // the newest
-  bool attached = false;          // its stream is open
-  int64_t heard_ns = 0;           // of the newest report
-  int64_t away_since_ns = 0;      // if not attached
+  proto::ServerReport report;  // the newest
+  bool attached = false;       // its stream is open
+  int64_t heard_ns = 0;        // of the newest report
+  int64_t away_since_ns = 0;   // if not attached
+  int64_t returned_ns = 0;  // when it came, or was last heard after an absence
   int64_t stopping_since_ns = 0;  // if the report says `stopping`
   // When its data threads were last seen to have made a turn.
   uint64_t progress = 0;
