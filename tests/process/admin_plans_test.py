@@ -65,7 +65,8 @@ class AdminPlansTest(TestCase):
             (shard["active"], len(shard["replicas"]))
             for shard in self.cluster.status()["shards"]] == [(False, 3), (True, 2)])
         self.assertRegex(self.admin("set-policy", "--shards", 1, "--mirrors", 0, "--wait"),
-                         "^the policy is in force\ndone\nwhale: warning: durability is lower.*\n$")
+                         "^the policy is in force\ndone\nthe change applies to shard 1\n"
+                         "whale: warning: durability is lower.*\n$")
         late = run(WHALE, "admin", "set-policy", "--shards", 0, "--mirrors", 0,
                    "--timeout", "2s", "--cluster", self.cluster.address, code=2)
         self.assertNotIn(b"is in force", late.stdout)

@@ -92,6 +92,7 @@ void RegisterSplit(Program& program) {
   AddAdminFlags(&options, flags.get());
   options.AddCount("shards", &flags->shards,
                    "shards that the cluster is to have, at most 256");
+  options.OnlyFromOwnSettings({"shards"});
   options.AddFlag("cancel", &flags->cancel,
                   "stop splitting; a shard that is past its copy is finished");
   options.AddFlag(

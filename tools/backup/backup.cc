@@ -140,7 +140,7 @@ void RegisterBackup(Program& program) {
   command.options.AddArgument(
       "DIR", &flags->job.path,
       "directory of the backups; created if it is missing");
-  command.options.IgnoredIf(
+  command.options.UnneededIf(
       {"Connection", "Security", "full-every", "keep-full", "close-break"},
       "--list and --verify read only the directory",
       [flags] { return flags->list || flags->verify; });

@@ -292,7 +292,7 @@ void RegisterBenchMirror(Program& program) {
   options.AddFlag("json", &flags->json, "print JSON");
   options.AddFlag("quiet", &flags->quiet, "no progress lines");
   AddClusterFlags(&options, &flags->cluster);
-  options.IgnoredIf(
+  options.UnneededIf(
       {"methods", "epochs", "stores", "transactions", "json", "cluster"},
       "with --listen, this is the end that does not measure",
       [flags] { return !flags->listen.empty(); });

@@ -24,6 +24,7 @@ class DevSecurity {
 
   std::vector<std::string> CoordinatorArguments() const;
   std::vector<std::string> ServerArguments() const;
+  std::vector<std::string> AdminArguments() const;
   // The gateway has no token: its clients have theirs.
   std::vector<std::string> GatewayArguments() const;
   // Environment of clients of a role, "WHALE_TLS_CA=..".

@@ -114,8 +114,8 @@ void RegisterDoctor(Program& program) {
   options.AddString("verbs", &flags->doctor.verbs,
                     "settings as for whale serve: device=..,gid-index=..");
   options.AddFlag("json", &flags->json, "print JSON");
-  options.IgnoredIf({"timeout", "Security"}, "it is for --cluster",
-                    [flags] { return flags->doctor.cluster.empty(); });
+  options.UnneededIf({"timeout", "Security"}, "it is for --cluster",
+                     [flags] { return flags->doctor.cluster.empty(); });
   options.InheritFrom(
       "serve", {"pool-bytes", "workers", "domain", "dir", "fabric", "verbs",
                 "tls-ca", "tls-cert", "tls-key"});

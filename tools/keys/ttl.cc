@@ -76,8 +76,9 @@ void RegisterTtl(Program& program) {
       "TTL", &flags->lifetime,
       "the new time, such as 250ms, 10s or 24h; none: the key stays",
       /*required=*/false);
-  command.options.IgnoredIf({"durability"}, "without a TTL, nothing is written",
-                            [flags] { return flags->lifetime.empty(); });
+  command.options.UnneededIf({"durability"},
+                             "without a TTL, nothing is written",
+                             [flags] { return flags->lifetime.empty(); });
   command.run = [flags, &command] {
     return RunTtl(*flags, command.options.HasArgument("TTL"));
   };

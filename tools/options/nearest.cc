@@ -43,4 +43,11 @@ std::string Nearest(std::string_view word,
   return best;
 }
 
+bool IsTypoOf(std::string_view word, std::string_view meant) {
+  const size_t distance = EditDistance(word, meant);
+  if (meant.size() <= 3) return distance == 0;
+  const bool has_same_letters = std::ranges::is_permutation(word, meant);
+  return distance <= (meant.size() >= 10 || has_same_letters ? 2 : 1);
+}
+
 }  // namespace whale::tools

@@ -17,6 +17,10 @@ size_t EditDistance(std::string_view a, std::string_view b);
 std::string Nearest(std::string_view word,
                     const std::set<std::string>& candidates);
 
+// Returns true if `word` is `meant` with a typing mistake. It is stricter than
+// Nearest, for words that need not mean any candidate.
+bool IsTypoOf(std::string_view word, std::string_view meant);
+
 }  // namespace whale::tools
 
 #endif  // WHALE_TOOLS_OPTIONS_NEAREST_H_

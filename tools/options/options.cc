@@ -3,6 +3,7 @@
 #include <CLI/App.hpp>
 #include <CLI/Config.hpp>
 #include <CLI/Formatter.hpp>
+#include <algorithm>
 #include <cstdlib>
 
 #include "absl/algorithm/container.h"
@@ -31,6 +32,19 @@ bool IsOfAService(std::string_view variable, std::string_view text) {
   }
   const std::string_view protocol = text.substr(0, scheme);
   return protocol == "tcp" || protocol == "udp" || protocol == "sctp";
+}
+
+// Two lists may name different members of one cluster, so one common address
+// suffices.
+bool HaveCommonAddress(std::string_view one, std::string_view other) {
+  const auto addresses = [](std::string_view text) {
+    return ParseList(
+        absl::StrReplaceAll(absl::AsciiStrToLower(std::string(text)),
+                            {{"localhost:", "127.0.0.1:"}}));
+  };
+  const std::vector<std::string> first = addresses(one);
+  return one == other ||
+         std::ranges::find_first_of(first, addresses(other)) != first.end();
 }
 
 // A setter that stores what `parse` makes of the text.
@@ -197,22 +211,92 @@ void Options::IgnoredIf(std::vector<std::string> names, std::string why,
       {std::move(names), std::move(why), std::move(condition)});
 }
 
+void Options::UnneededIf(std::vector<std::string> names, std::string why,
+                         std::function<bool()> condition) {
+  IgnoredIf(std::move(names), std::move(why), std::move(condition));
+  ignorings_.back().spares_shared = true;
+}
+
+void Options::OnlyFromOwnSettings(std::set<std::string> names) {
+  only_own_ = std::move(names);
+}
+
+const Options::Ignoring* Options::IgnoringOf(const Flag& flag) const {
+  for (const Ignoring& ignoring : ignorings_) {
+    if ((absl::c_linear_search(ignoring.names, flag.name) ||
+         absl::c_linear_search(ignoring.names, flag.option->get_group())) &&
+        ignoring.condition()) {
+      return &ignoring;
+    }
+  }
+  return nullptr;
+}
+
 void Options::WarnIfIgnored(const Flag& flag) {
-  if (flag.option->count() == 0) return;
+  // A switch that is off asks for nothing.
+  if (!flag.given || (flag.is_flag && !ParseBool(flag.text).value_or(true))) {
+    return;
+  }
   const std::vector<std::string>& values = flag.option->results();
   if (flag.is_list && std::set(values.begin(), values.end()).size() > 1) {
     warnings_.push_back(absl::StrCat("warning: only the last --", flag.name,
                                      " counts; for several, use commas"));
   }
-  for (const Ignoring& ignoring : ignorings_) {
-    if ((absl::c_linear_search(ignoring.names, flag.name) ||
-         absl::c_linear_search(ignoring.names, flag.option->get_group())) &&
-        ignoring.condition()) {
-      warnings_.push_back(absl::StrCat("warning: --", flag.name,
-                                       " is ignored: ", ignoring.why));
-      return;
-    }
+  const Ignoring* ignoring = IgnoringOf(flag);
+  if (ignoring == nullptr || (flag.is_shared && ignoring->spares_shared)) {
+    return;
   }
+  warnings_.push_back(
+      absl::StrCat("warning: --", flag.name,
+                   flag.place.empty() ? "" : " (" + flag.place + ")",
+                   " is ignored: ", ignoring->why));
+}
+
+bool Options::TakesShared(const Flag& flag, const std::string& place) {
+  if (!only_own_.contains(flag.name)) return true;
+  warnings_.push_back(absl::StrCat(
+      "warning: --", flag.name, " (", place,
+      ") is ignored: this command takes it only from its command line and "
+      "from the table [",
+      command_, "]"));
+  return false;
+}
+
+// Obeying the setting could join a test server in an operator's shell to
+// production, and ignoring it would join whatever runs at the default address.
+absl::Status Options::CheckAliasIsUnset(const Flag& flag,
+                                        const ConfigFile& file,
+                                        const Environment& environment) const {
+  const std::string alias = flag.alias->get_lnames().front();
+  const std::string usual = flag.option->get_default_str();
+  const auto check = [&](const std::string& place, const std::string& text) {
+    if (text.empty() || HaveCommonAddress(text, usual)) return absl::OkStatus();
+    return absl::InvalidArgumentError(absl::StrCat(
+        place, " names the cluster ", WithoutPassword(text),
+        ", but only for clients, so this command would join ", usual,
+        "; name the cluster to join with --", flag.name, ", ",
+        VariableName(flag.name), " or the key \"", flag.name, "\""));
+  };
+  const std::string variable = VariableName(alias);
+  WHALE_RETURN_IF_ERROR(check(variable, environment(variable).value_or("")));
+  const ConfigFile::Entry* entry = file.Find(command_, alias);
+  return entry == nullptr ? absl::OkStatus()
+                          : check(file.Where(*entry), entry->value);
+}
+
+void Options::FindClusterConflict(const Flag& flag, const ConfigFile& file) {
+  const bool names_cluster = flag.name == "cluster" || flag.name == "store" ||
+                             flag.name == "store-prefix";
+  if (!names_cluster || config_path_.empty() ||
+      flag.place != VariableName(flag.name) || IgnoringOf(flag) != nullptr) {
+    return;
+  }
+  const ConfigFile::Entry* entry = EntryOf(file, flag.name);
+  if (entry == nullptr || HaveCommonAddress(flag.text, entry->value)) return;
+  cluster_conflict_ = absl::StrCat(
+      flag.place, " names ", WithoutPassword(flag.text), ", but ",
+      file.Where(*entry), " names ", WithoutPassword(entry->value),
+      "; choose one with --", flag.name, ", or unset the variable");
 }
 
 void Options::AddArgument(const std::string& name, std::string* value,
@@ -261,22 +345,28 @@ absl::Status Options::ResolveFlag(Flag& flag, const ConfigFile& file,
         "ignored the environment variable ", variable, "=", *text,
         ", which Kubernetes sets for a service of that name; give ", dashed,
         " if need be"));
-  } else if (text) {
+  } else if (text && TakesShared(flag, variable)) {
+    flag.place = variable;
+    flag.is_shared = true;
     const absl::Status status = flag.setter(*text);
     return status.ok() ? status
                        : Explain(absl::StrCat("environment variable ", variable,
                                               " (", dashed, ")"),
                                  status);
   }
-  if (const ConfigFile::Entry* entry = EntryOf(file, flag.name)) {
+  const ConfigFile::Entry* entry = EntryOf(file, flag.name);
+  flag.is_shared = entry != nullptr && entry->table != command_;
+  if (entry != nullptr &&
+      (!flag.is_shared || TakesShared(flag, file.Where(*entry)))) {
+    flag.place = file.Where(*entry);
     const absl::Status status = flag.setter(entry->value);
     return status.ok()
                ? status
-               : Explain(absl::StrCat(file.Where(*entry), ": ", flag.name),
-                         status);
+               : Explain(absl::StrCat(flag.place, ": ", flag.name), status);
   }
   flag.given = false;
-  return absl::OkStatus();
+  return flag.alias == nullptr ? absl::OkStatus()
+                               : CheckAliasIsUnset(flag, file, environment);
 }
 
 absl::Status Options::Resolve(const ConfigFile& file,
@@ -290,7 +380,10 @@ absl::Status Options::Resolve(const ConfigFile& file,
     const absl::Status status = ResolveFlag(flag, file, environment);
     if (!status.ok()) return status;
   }
-  for (const Flag& flag : flags_) WarnIfIgnored(flag);
+  for (const Flag& flag : flags_) {
+    WarnIfIgnored(flag);
+    FindClusterConflict(flag, file);
+  }
   return absl::OkStatus();
 }
 

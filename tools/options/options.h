@@ -92,18 +92,28 @@ class Options {
            const std::string& default_text, const std::string& help,
            Setter setter);
 
-  // Gives the flag that was added last a second name. It is only for the
-  // command line, and the help does not list it.
+  // Gives the addresses that were added last a second name, which the help does
+  // not list. It is only for the command line. If a variable or key of that
+  // name has other addresses than the default, Resolve refuses to use the
+  // default.
   void AddAlias(const std::string& alias);
 
   // If the list `name` is given several times, all of them count.
   void JoinRepeated(const std::string& name);
 
-  // Resolve warns of those of `names` that are on the command line, if
-  // `condition` then holds. A name is that of a flag, or the title of a
-  // section. Files and variables serve many commands, so they get no warning.
+  // Resolve warns of those of `names` that are given, if `condition` then
+  // holds. A name is that of a flag, or the title of a section.
   void IgnoredIf(std::vector<std::string> names, std::string why,
                  std::function<bool()> condition);
+  // As IgnoredIf, for settings that serve many commands, such as the address of
+  // the cluster. Resolve warns only of those on the command line or in this
+  // command's table.
+  void UnneededIf(std::vector<std::string> names, std::string why,
+                  std::function<bool()> condition);
+
+  // The daemons have flags called `names` too, so variables and the top of the
+  // file are meant for them. Resolve ignores such values, with a warning.
+  void OnlyFromOwnSettings(std::set<std::string> names);
 
   // The flags `names` are also looked up in the file's table of the command
   // `service`: after this command's own table, and before the top of the file.
@@ -128,6 +138,9 @@ class Options {
   std::string ConfigPath(const Environment& environment) const;
   // A sentence on each value that Resolve has ignored.
   const std::vector<std::string>& warnings() const { return warnings_; }
+  // After Resolve: a sentence if a variable has overridden the file of --config
+  // with another cluster; else empty.
+  const std::string& cluster_conflict() const { return cluster_conflict_; }
   // Whether a value came from any of the three places.
   bool Given(const std::string& name) const;
   // Those values as a command line, for another process of this command.
@@ -152,15 +165,25 @@ class Options {
     bool is_flag = false;
     bool is_list = false;  // of which only the last one counts
     bool given = false;
-    std::string text;  // what the setter got
+    bool is_shared = false;  // by a variable, or outside the command's table
+    std::string place;       // the variable or line; empty: the command line
+    std::string text;        // what the setter got
     Setter setter;
   };
   struct Ignoring {
     std::vector<std::string> names;
     std::string why;
     std::function<bool()> condition;
+    bool spares_shared = false;
   };
+  const Ignoring* IgnoringOf(const Flag& flag) const;
   void WarnIfIgnored(const Flag& flag);
+  // Returns false, with a warning, if `flag` takes no value from the variable
+  // or shared key at `place`.
+  bool TakesShared(const Flag& flag, const std::string& place);
+  absl::Status CheckAliasIsUnset(const Flag& flag, const ConfigFile& file,
+                                 const Environment& environment) const;
+  void FindClusterConflict(const Flag& flag, const ConfigFile& file);
   void AddConfigFlag();
   const ConfigFile::Entry* EntryOf(const ConfigFile& file,
                                    const std::string& name) const;
@@ -173,12 +196,14 @@ class Options {
   std::string command_;
   std::deque<Flag> flags_;  // CLI11 keeps pointers into it
   std::vector<Ignoring> ignorings_;
+  std::set<std::string> only_own_;
   std::string service_;
   std::set<std::string> inherited_;
   bool has_service_table_ = false;
   std::string config_path_;
   std::vector<std::string>* command_line_ = nullptr;
   std::vector<std::string> warnings_;
+  std::string cluster_conflict_;
 };
 
 template <typename T>

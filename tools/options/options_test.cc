@@ -179,6 +179,71 @@ TEST_F(OptionsTest, AddressesAreCheckedWhereTheyAreGiven) {
               HasSubstr("no address is given"));
 }
 
+TEST_F(OptionsTest, IgnoredSettingsAreNamedWhereverTheyComeFrom) {
+  options_.IgnoredIf({"id", "lease", "dir", "pool-bytes", "json"}, "why",
+                     [] { return true; });
+  environment_ = {{"WHALE_LEASE", "3s"}, {"WHALE_JSON", "false"}};
+  ASSERT_TRUE(
+      Resolve({"--id", "2"}, "dir = 'a'\n[serve]\npool-bytes = 1").ok());
+  EXPECT_THAT(options_.warnings(),
+              testing::UnorderedElementsAre(
+                  "warning: --id is ignored: why",
+                  "warning: --lease (WHALE_LEASE) is ignored: why",
+                  "warning: --dir (test.toml:1) is ignored: why",
+                  "warning: --pool-bytes (test.toml:3) is ignored: why"));
+}
+
+TEST_F(OptionsTest, UnneededSettingsOfManyCommandsGetNoWarning) {
+  options_.UnneededIf({"id", "lease", "dir", "pool-bytes"}, "why",
+                      [] { return true; });
+  environment_ = {{"WHALE_LEASE", "3s"}};
+  ASSERT_TRUE(
+      Resolve({"--id", "2"}, "dir = 'a'\n[serve]\npool-bytes = 1").ok());
+  EXPECT_THAT(options_.warnings(),
+              testing::UnorderedElementsAre(HasSubstr("--id"),
+                                            HasSubstr("--pool-bytes")));
+}
+
+TEST_F(OptionsTest, OwnTableCountsBehindAnIgnoredVariable) {
+  options_.OnlyFromOwnSettings({"id", "dir"});
+  environment_ = {{"WHALE_ID", "2"}};
+  ASSERT_TRUE(Resolve({}, "dir = 'a'\n[serve]\nid = 3").ok());
+  EXPECT_EQ(id_, 3u);
+  EXPECT_FALSE(options_.Given("dir"));
+  EXPECT_THAT(
+      options_.warnings(),
+      testing::ElementsAre(HasSubstr("WHALE_ID"), HasSubstr("test.toml:1")));
+}
+
+TEST_F(OptionsTest, ListsWithACommonAddressNameOneCluster) {
+  const std::vector<std::string> config = {"--config", "test.toml"};
+  environment_ = {{"WHALE_CLUSTER", "a:1,localhost:2"}};
+  for (const char* same :
+       {"cluster = 'A:1'", "cluster = ['b:1', '127.0.0.1:2']", ""}) {
+    ASSERT_TRUE(Resolve(config, same).ok());
+    EXPECT_EQ(options_.cluster_conflict(), "") << same;
+    app_.clear();
+  }
+  ASSERT_TRUE(Resolve(config, "cluster = 'a:2'").ok());
+  EXPECT_THAT(options_.cluster_conflict(), HasSubstr("test.toml:1 names a:2"));
+}
+
+TEST_F(OptionsTest, DefaultDoesNotReplaceTheAddressOfAnAlias) {
+  std::vector<std::string> leaders = {"127.0.0.1:7400"};
+  options_.AddAddresses("leader", &leaders, "who");
+  options_.AddAlias("chief");
+  EXPECT_THAT(std::string(Resolve({}, "chief = 'a:1'").message()),
+              HasSubstr("test.toml:1 names the cluster a:1"));
+  app_.clear();
+  EXPECT_TRUE(Resolve({}, "chief = 'localhost:7400'").ok());
+  app_.clear();
+  environment_ = {{"WHALE_CHIEF", "a:1"}};
+  EXPECT_THAT(std::string(Resolve({}).message()), HasSubstr("WHALE_LEADER"));
+  app_.clear();
+  ASSERT_TRUE(Resolve({}, "leader = 'b:1'").ok());
+  EXPECT_THAT(leaders, testing::ElementsAre("b:1"));
+}
+
 TEST_F(OptionsTest, ASingleDashIsAnArgument) {
   ASSERT_TRUE(Resolve({"--id", "2", "-"}).ok());
   EXPECT_EQ(key_, "-");
@@ -238,6 +303,14 @@ TEST(Nearest, CountsEdits) {
   EXPECT_EQ(EditDistance("same", "same"), 0u);
   EXPECT_EQ(Nearest("shard", {"shards", "replicas"}), "shards");
   EXPECT_EQ(Nearest("x", {}), "");
+}
+
+TEST(Nearest, TyposAreCloserThanSuggestions) {
+  EXPECT_TRUE(IsTypoOf("pool-byte", "pool-bytes"));
+  EXPECT_TRUE(IsTypoOf("clustre", "cluster"));
+  EXPECT_FALSE(IsTypoOf("pid", "id"));
+  EXPECT_FALSE(IsTypoOf("home", "host"));
+  EXPECT_FALSE(IsTypoOf("log-dir", "log-level"));
 }
 
 TEST(Nearest, SuggestsOnlyWhatIsRelated) {

@@ -60,6 +60,9 @@ class Program {
   // there is none yet.
   CLI::App* AppOf(const std::string& words);
   absl::Status Resolve(Command& command, const Environment& environment) const;
+  // Warns of each variable that no command reads, and that is nearly one of
+  // `command`. Scripts have variables of their own, so others get no warning.
+  void WarnOfMisspelledVariables(const Command& command) const;
   // Options::command_line of the command that the arguments begin with.
   std::vector<std::string>* CommandLineOf(int argc, const char* const* argv);
   // kParsed, or the exit code after help, version or an error.

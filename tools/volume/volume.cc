@@ -11,6 +11,7 @@
 #include "absl/strings/str_format.h"
 #include "common/status_macros.h"
 #include "common/unit_text.h"
+#include "tools/base/default_signals.h"
 #include "tools/base/output.h"
 #include "tools/base/progress.h"
 #include "tools/base/shell_word.h"
@@ -43,8 +44,10 @@ volatile std::sig_atomic_t is_import_interrupted = 0;
 // The first signal lets the import free its pages; the second ends the process.
 void CatchImportInterrupts() {
   struct sigaction action = {};
-  action.sa_handler = [](int) { is_import_interrupted = 1; };
-  action.sa_flags = SA_RESETHAND;
+  action.sa_handler = [](int signal) {
+    is_import_interrupted = 1;
+    EndOnSignal(signal);
+  };
   for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
     struct sigaction before = {};
     sigaction(signal, nullptr, &before);

@@ -162,7 +162,8 @@ absl::StatusOr<proto::Policy> WithFieldsOf(
 
 std::vector<std::string> IgnoredPolicyFlags(const ClusterOptions& options,
                                             const std::set<std::string>& given,
-                                            const proto::Policy& stored) {
+                                            const proto::StoredState& state) {
+  const proto::Policy& stored = state.policy();
   const proto::Policy asked = PolicyOf(options, "");
   const std::pair<const char*, bool> differences[] = {
       {"mirrors", asked.mirrors() != stored.mirrors()},
@@ -190,7 +191,19 @@ std::vector<std::string> IgnoredPolicyFlags(const ClusterOptions& options,
         "with `whale admin set-policy --",
         flag, "`"));
   }
+  if (!BeginsAtFirstVersion(options, state)) {
+    warnings.emplace_back(
+        "--first-version has no effect: the stored cluster has begun with "
+        "lower versions; the flag applies only to a new cluster");
+  }
   return warnings;
+}
+
+bool BeginsAtFirstVersion(const ClusterOptions& options,
+                          const proto::StoredState& state) {
+  return std::ranges::all_of(state.shards(), [&](const auto& shard) {
+    return std::max(shard.start(), shard.reached()) >= options.first_version;
+  });
 }
 
 namespace {

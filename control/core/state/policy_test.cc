@@ -222,12 +222,18 @@ TEST(SetPolicy, NamedFieldOfZeroIsRefusedWhereZeroMakesNoSense) {
 
 TEST(Policy, GivenFlagsThatTheStoreOverridesAreNamed) {
   ClusterOptions options;
-  const proto::Policy stored = PolicyOf(options, "verbs");
+  proto::StoredState stored;
+  *stored.mutable_policy() = PolicyOf(options, "verbs");
+  stored.add_shards()->set_start(1000);
+  options.first_version = 1000;
   options.lease_us *= 2;
   options.evicts = true;
   EXPECT_THAT(IgnoredPolicyFlags(
                   options, {"lease", "mirrors", "by-value-max-bytes"}, stored),
               ElementsAre(HasSubstr("--lease has no effect")));
+  ++options.first_version;
+  EXPECT_THAT(IgnoredPolicyFlags(options, {"first-version"}, stored),
+              ElementsAre(HasSubstr("--first-version has no effect")));
 }
 
 TEST(SetPolicy, NonsenseIsRefusedAndChangesNothing) {
