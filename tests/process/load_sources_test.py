@@ -53,7 +53,7 @@ class SourcesTest(TestCase):
         self.assertEqual(self.take_keys(), {})
         return said
 
-    def follow(self, advice, ready):
+    def follow(self, advice, ready, code=0):
         """Returns what the import has printed. `ready` is a line in the server's log."""
         port = next(ports)
         for usual, own in ((6380, port), (2479, port), (2480, port + 1)):
@@ -68,7 +68,7 @@ class SourcesTest(TestCase):
         self.children.wait_for("the copy", lambda: ready in self.children.log(port), [str(port)])
         load = load.replace("etcdctl", "etcdctl --dial-timeout 60s --command-timeout 60s")
         shell = self.children.launch("load", "bash", "-c", load, environment=environment)
-        self.assertEqual(shell.wait(DEADLINE_SECONDS), 0, self.children.log("load"))
+        self.assertEqual(shell.wait(DEADLINE_SECONDS), code, self.children.log("load"))
         return self.children.log("load")
 
     def redis_files(self, *flags):
@@ -131,17 +131,22 @@ class SourcesTest(TestCase):
         etcdctl("put", "bytes", stdin=ALL_BYTES)
         etcdctl("put", "held", "v", "--lease", etcdctl("lease", "grant", 9999).split()[1].decode())
         etcdctl("snapshot", "save", self.directory / "my snapshot")
-        said = self.follow(self.refusal(self.directory / "my snapshot"), "ready to serve client")
-        self.assertRegex(said, 'lease will never expire.*"held"')
-        self.assertEqual(self.take_keys(), {b"a/empty": b"", b"bytes": ALL_BYTES, b"held": b"v"})
+        said = self.follow(self.refusal(self.directory / "my snapshot"), "ready to serve client",
+                           code=2)
+        self.assertRegex(said, 'skipped 1 key with a lease.*"held"')
+        self.assertEqual(self.take_keys(), {b"a/empty": b"", b"bytes": ALL_BYTES})
 
         self.assertNotIn("--skip-hash-check", self.refusal(self.directory / "my snapshot"))
         member = shutil.copy(self.directory / "etcd-0/member/snap/db", self.directory)
-        self.follow(self.refusal(member), "ready to serve client")
+        self.follow(self.refusal(member), "ready to serve client", code=2)
         self.assertEqual(self.take_keys()[b"bytes"], ALL_BYTES)
 
         get, load = ("get", "", "--prefix", "-w", "json"), ("-", "--format", "etcd")
         self.assertIn("--format etcd", self.refusal("-", stdin=etcdctl(*get)))
+        summary = self.cluster.tool("load", *load, "--skip-unsupported", "--json",
+                                    stdin=etcdctl(*get))
+        self.assertIn(b'{"lease":{"count":1,"first":[{"key":"held"}]}}', summary.stdout)
+        self.assertEqual((len(self.take_keys()), summary.stderr), (2, b""))
         keys = etcdctl(*get, "--keys-only", "--limit", 1)
         fix = re.search(r"--keys-only.*(jq '.*')", self.refusal(*load, stdin=keys))[1]
         loaded = self.cluster.tool("load", *load, stdin=run("sh", "-c", fix, stdin=keys).stdout)
@@ -150,7 +155,8 @@ class SourcesTest(TestCase):
 
     def test_flags_for_consul_and_seconds(self):
         export = b'[{"key": "open", "flags": 0, "value": "dHJ1ZQ=="}]'
-        self.assertIn(b"--format consul", self.cluster.tool("load", "-", stdin=export).stderr)
+        self.assertIn("--format consul", self.refusal("-", stdin=export))
+        self.cluster.tool("load", "-", "--format", "json", stdin=export)
         self.assertEqual(self.take_keys(), {b"open": b"dHJ1ZQ=="})
         self.cluster.tool("load", "-", "--format", "consul", stdin=export)
         self.cluster.tool("load", "-", "--ttl-column", "ttl_s", "--ttl-unit", "s",

@@ -233,10 +233,13 @@ class MovingTest(TestCase):
     def test_keys_that_an_aborted_migration_has_left(self):
         self.start_whale("--key-tags")
         nodes = self.start_nodes()
-        added = self.start_redis(3, "--cluster-enabled", "yes", "--cluster-port", BUS + 3)
+        # CLUSTER NODES lists this one as "master,nofailover".
+        added = self.start_redis(3, "--cluster-enabled", "yes", "--cluster-port", BUS + 3,
+                                 "--cluster-replica-no-failover", "yes")
         added.execute_command("CLUSTER", "MEET", "127.0.0.1", FIRST, BUS)
         wait_for("the node without slots", lambda: all(
-            node.execute_command("CLUSTER", "NODES").count(b"master - ") == 4 and
+            node.execute_command("CLUSTER", "NODES").count(b"master - ") == 3 and
+            b"master,nofailover - " in node.execute_command("CLUSTER", "NODES") and
             b"cluster_state:ok" in node.execute_command("CLUSTER", "INFO")
             for node in (*nodes, added)))
         for node in nodes:

@@ -96,8 +96,12 @@ absl::StatusOr<InputFile> OpenInput(const LoadCommandFlags& flags) {
 }
 
 absl::StatusOr<std::unique_ptr<RecordReader>> OpenReader(
-    const LoadCommandFlags& flags, const InputFile* input, ByteSource source) {
+    const LoadCommandFlags& flags, const InputFile* input, SkippedKeys* skipped,
+    ByteSource source) {
   ReaderOptions options = ReaderOptionsOf(flags);
+  options.skip_leased = [skipped](const std::string& key) {
+    skipped->Add(kKeyHasLease, key);
+  };
   if (flags.format != "auto") {
     WHALE_ASSIGN_OR_RETURN(options.format, ParseRecordFormat(flags.format));
   }
@@ -117,8 +121,9 @@ int LoadFile(const LoadCommandFlags& flags) {
   auto input = OpenInput(flags);
   if (!input.ok()) return PrintError(input.status());
   std::optional<Loader> loader;
+  SkippedKeys skipped;
   const auto reader =
-      OpenReader(flags, &*input, [&](char* to, size_t max_bytes) {
+      OpenReader(flags, &*input, &skipped, [&](char* to, size_t max_bytes) {
         if (loader) BeforeRead(*input, &*loader);
         auto got = input->Read(to, max_bytes);
         // A disk may have stalled, and a volume's key takes synchronous calls.
@@ -129,12 +134,13 @@ int LoadFile(const LoadCommandFlags& flags) {
   const auto client = ConnectTo(flags.cluster);
   if (!client.ok()) return PrintError(client.status());
   Loader& writer = loader.emplace(flags, client->get());
-  const absl::Status status =
+  absl::Status status =
       writer.Finish(input->name(),
                     PutAll(reader->get(), flags.write, client->get(), &writer));
-  if (!status.ok()) return PrintError(status);
-  Print(flags.json ? writer.SummaryJson().dump() + "\n" : writer.SummaryText());
-  return kExitOk;
+  if (status.ok()) {
+    status = PrintLoadSummary(input->name(), flags, writer, skipped);
+  }
+  return status.ok() ? kExitOk : PrintError(status);
 }
 
 // redis://host/0 is also a valid path.
@@ -207,7 +213,8 @@ void RegisterLoad(Program& program) {
       "  json    {\"key\": .., \"value\": ..} on each line or in an array;\n"
       "          key_base64 and value_base64 hold bytes\n"
       "  consul  the output of consul kv export\n"
-      "  etcd    the output of etcdctl get -w json\n"
+      "  etcd    the output of etcdctl get -w json; keys with a lease are "
+      "skipped\n"
       "  dpkg    a dpkg status file, each paragraph under its package's name\n"
       "A third field \\@MS of tsv, and ttl_ms of csv and json, are TTLs in\n"
       "milliseconds from now. Where a key occurs twice, the last one wins.\n"
@@ -233,12 +240,15 @@ void RegisterLoad(Program& program) {
                            1, 65536);
   command.options.AddFlag("quiet", &flags->quiet, "no progress lines");
   command.options.AddFlag("json", &flags->json, "print the summary as JSON");
+  command.options.AddFlag(
+      "skip-unsupported", &flags->skips_unsupported,
+      "exit with 0 even if there are keys that Whale cannot take");
   AddLoadRedisFlags(&command.options, &flags->redis);
   command.options.AddArgument(
       "FILE", &flags->file,
       "file to load, - for standard input, or the URL of a Redis database");
-  command.options.IgnoredIf({"Redis as the source"}, "FILE is no URL of Redis",
-                            [flags] { return NamesFile(*flags); });
+  command.options.UnneededIf({"Redis as the source"}, "FILE is no URL of Redis",
+                             [flags] { return NamesFile(*flags); });
   command.run = [flags] { return RunLoad(*flags); };
 }
 

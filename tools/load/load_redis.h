@@ -17,7 +17,6 @@ struct LoadRedisFlags {
   std::string password;
   std::string password_file;
   std::optional<int> target_database;  // none: that of the URL
-  bool skips_unsupported = false;
 };
 
 void AddLoadRedisFlags(Options* options, LoadRedisFlags* flags);

@@ -6,6 +6,7 @@
 #include "common/printable.h"
 #include "common/status_macros.h"
 #include "common/units.h"
+#include "tools/base/output.h"
 
 namespace whale::tools {
 namespace {
@@ -95,6 +96,27 @@ nlohmann::ordered_json Loader::SummaryJson() const {
           {"bytes", bytes_},
           {"seconds", seconds},
           {"records_per_second", static_cast<double>(records_) / seconds}};
+}
+
+absl::Status PrintLoadSummary(const std::string& source, const LoadFlags& flags,
+                              const Loader& loader, const SkippedKeys& skipped,
+                              const nlohmann::ordered_json& more) {
+  if (flags.json) {
+    nlohmann::ordered_json summary = loader.SummaryJson();
+    summary.update(more);
+    summary["skipped"] = skipped.count();
+    summary["skipped_by_reason"] = skipped.Json();
+    Print(summary.dump() + "\n");
+  } else {
+    Print(loader.SummaryText() + skipped.Text());
+  }
+  if (skipped.count() == 0 || flags.skips_unsupported) return absl::OkStatus();
+  FlushOutput().IgnoreError();  // Program reports it
+  return absl::FailedPreconditionError(absl::StrCat(
+      source, ": Whale cannot take ", skipped.count(),
+      " of the keys, and all others were written; if you do not need those, "
+      "the import is complete. --skip-unsupported makes that a success, but "
+      "loading again undoes later writes"));
 }
 
 }  // namespace whale::tools

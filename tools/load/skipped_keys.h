@@ -23,6 +23,8 @@ inline constexpr std::string_view kValueIsTooLarge = "value_too_large";
 inline constexpr std::string_view kFieldHasTtl = "field_ttl";
 // Of any type: a node of a Redis Cluster has it without owning its slot.
 inline constexpr std::string_view kKeyIsAtWrongNode = "wrong_node";
+// Of an export of etcd, which does not say when a lease ends.
+inline constexpr std::string_view kKeyHasLease = "lease";
 
 class SkippedKeys {
  public:

@@ -85,17 +85,20 @@ absl::StatusOr<std::optional<KeyValue>> ConsulReader::Next() {
   return Checked(std::move(record), line);
 }
 
-EtcdReader::EtcdReader(ByteSource source, const Warn& warn)
+EtcdReader::EtcdReader(ByteSource source, const Warn& warn,
+                       SkipLeased skip_leased)
     : objects_(std::move(source), "kvs"),
       parser_({"header", "kvs", "more", "count", "key", "value", "lease",
                "create_revision", "mod_revision", "version"},
               "", warn),
-      warn_(warn) {}
+      warn_(warn),
+      skip_leased_(std::move(skip_leased)) {}
 
 absl::StatusOr<std::optional<KeyValue>> EtcdReader::Next() {
   if (has_seen_value_ && held_.empty()) return ReadRecord();
   WHALE_RETURN_IF_ERROR(ReadUntilValue());
   if (held_.empty()) {
+    if (has_skipped_) return std::nullopt;
     warn_("the export has no keys; `etcdctl get '' --prefix -w json` gets all");
     return std::nullopt;
   }
@@ -126,9 +129,15 @@ absl::StatusOr<std::optional<KeyValue>> EtcdReader::ReadRecord() {
                            parser_.Parse(&object, objects_.line()));
     const bool is_reply =
         members.Find("header") != nullptr || members.Find("kvs") != nullptr;
-    if (!is_reply) return RecordOf(members);
-    // In a file of several pages, all but the last have more.
-    has_more_ = IsSet(members, "more");
+    if (is_reply) {
+      // In a file of several pages, all but the last have more.
+      has_more_ = IsSet(members, "more");
+      continue;
+    }
+    WHALE_ASSIGN_OR_RETURN(std::optional<KeyValue> record, RecordOf(members));
+    if (!record || !IsSet(members, "lease")) return record;
+    has_skipped_ = true;
+    skip_leased_(record->key);
   }
   if (std::exchange(has_more_, false)) {
     warn_("etcd has more keys than this export, which was made with --limit");
@@ -152,12 +161,6 @@ absl::StatusOr<std::optional<KeyValue>> EtcdReader::RecordOf(
     WHALE_ASSIGN_OR_RETURN(record.value,
                            DecodeMember(members, "value", kEtcdCommand, line));
     has_seen_value_ = true;
-  }
-  if (IsSet(members, "lease") && !std::exchange(has_warned_of_leases_, true)) {
-    warn_(
-        absl::StrCat("keys with a lease will never expire, because the export "
-                     "has no TTLs; the first is ",
-                     QuotedInput(record.key)));
   }
   return Checked(std::move(record), line);
 }

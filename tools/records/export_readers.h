@@ -38,9 +38,11 @@ class ConsulReader final : public RecordReader {
 //
 // etcd omits an empty value, and with --keys-only it omits all. So that such a
 // list empties no key, the reader returns nothing until it has seen a value.
+//
+// The export does not say when a lease ends, so keys with a lease are skipped.
 class EtcdReader final : public RecordReader {
  public:
-  EtcdReader(ByteSource source, const Warn& warn);
+  EtcdReader(ByteSource source, const Warn& warn, SkipLeased skip_leased);
 
   absl::StatusOr<std::optional<KeyValue>> Next() override;
 
@@ -52,10 +54,11 @@ class EtcdReader final : public RecordReader {
   JsonSplitter objects_;
   JsonMemberParser parser_;
   const Warn warn_;
+  const SkipLeased skip_leased_;
   std::deque<KeyValue> held_;  // up to the first one with a value
   bool has_seen_value_ = false;
   bool has_more_ = false;  // says the latest reply
-  bool has_warned_of_leases_ = false;
+  bool has_skipped_ = false;
 };
 
 }  // namespace whale::tools

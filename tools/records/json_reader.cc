@@ -45,20 +45,23 @@ void AddMember(nlohmann::ordered_json* json, const std::string& name,
 
 }  // namespace
 
-JsonReader::JsonReader(ByteSource source, const Warn& warn)
+JsonReader::JsonReader(ByteSource source, const Warn& warn,
+                       bool refuses_exports)
     : objects_(std::move(source)),
       parser_(
           {"key", "value", "ttl_ms", "key_base64", "value_base64",
            "typed_value_base64"},
           "; a record has \"key\", \"value\" and \"ttl_ms\", in milliseconds",
           warn),
-      warn_(warn) {}
+      warn_(warn),
+      refuses_exports_(refuses_exports) {}
 
 absl::StatusOr<std::optional<KeyValue>> JsonReader::Next() {
   JsonObject object;
   auto record = Read(&object);
   // A reply of etcd has no "key", and may be too large to be parsed.
-  if (!record.ok() && absl::StrContains(object.text, "\"mod_revision\"")) {
+  if (!record.ok() && !has_looked_for_export_ &&
+      absl::StrContains(object.text, "\"mod_revision\"")) {
     return absl::Status(
         record.status().code(),
         absl::StrCat(
@@ -74,7 +77,7 @@ absl::StatusOr<std::optional<KeyValue>> JsonReader::Read(JsonObject* object) {
   const uint64_t line = objects_.line();
   WHALE_ASSIGN_OR_RETURN(const JsonMembers members,
                          parser_.Parse(object, line));
-  WarnOfBase64(members);
+  WHALE_RETURN_IF_ERROR(CheckIsNoExport(members, line));
   KeyValue record;
   WHALE_ASSIGN_OR_RETURN(record.key, BytesOfMember(members, "key", line));
   record.typed = members.Find("typed_value_base64") != nullptr &&
@@ -95,19 +98,27 @@ absl::StatusOr<std::optional<KeyValue>> JsonReader::Read(JsonObject* object) {
   return Checked(std::move(record), line);
 }
 
-// Such records are stored as they are, since programs may decode them.
-void JsonReader::WarnOfBase64(const JsonMembers& members) {
-  if (has_warned_of_base64_) return;
+// The first record with a member of an export decides. A later word that is
+// valid base64 by chance must not end a load half way.
+absl::Status JsonReader::CheckIsNoExport(const JsonMembers& members,
+                                         uint64_t line) {
+  if (has_looked_for_export_) return absl::OkStatus();
   const bool is_etcd = parser_.HasIgnored("mod_revision");
-  if (!is_etcd && !parser_.HasIgnored("flags")) return;
+  if (!is_etcd && !parser_.HasIgnored("flags")) return absl::OkStatus();
   const JsonMember* encoded = members.Find(is_etcd ? "key" : "value");
-  if (encoded == nullptr || DecodeExported(encoded->text).value_or("").empty())
-    return;
-  has_warned_of_base64_ = true;
-  warn_(is_etcd ? "this looks like an export of etcd, and its keys and values "
-                  "are stored as base64 text; --format etcd decodes them"
-                : "this looks like an export of Consul, and its values are "
-                  "stored as base64 text; --format consul decodes them");
+  if (encoded == nullptr) return absl::OkStatus();
+  has_looked_for_export_ = true;
+  if (!DecodeExported(encoded->text)) return absl::OkStatus();
+  const std::string text =
+      is_etcd ? "this looks like an export of etcd, whose keys and values are "
+                "base64 text; --format etcd decodes them"
+              : "this looks like an export of Consul, whose values are base64 "
+                "text; --format consul decodes them";
+  if (refuses_exports_) {
+    return AtLine(line, text + ", and --format json stores them as they are");
+  }
+  warn_(text);
+  return absl::OkStatus();
 }
 
 std::string FormatJson(std::string_view key, std::string_view value,

@@ -21,18 +21,21 @@ namespace whale::tools {
 
 class JsonReader final : public RecordReader {
  public:
-  JsonReader(ByteSource source, const Warn& warn);
+  // Exports of Consul and etcd have "key" and "value" too, but in base64. If
+  // the user has not asked for plain JSON, `refuses_exports` makes them errors.
+  JsonReader(ByteSource source, const Warn& warn, bool refuses_exports);
 
   absl::StatusOr<std::optional<KeyValue>> Next() override;
 
  private:
   absl::StatusOr<std::optional<KeyValue>> Read(JsonObject* object);
-  void WarnOfBase64(const JsonMembers& members);
+  absl::Status CheckIsNoExport(const JsonMembers& members, uint64_t line);
 
   JsonSplitter objects_;
   JsonMemberParser parser_;
   Warn warn_;
-  bool has_warned_of_base64_ = false;
+  const bool refuses_exports_;
+  bool has_looked_for_export_ = false;
 };
 
 std::string FormatJson(std::string_view key, std::string_view value,
