@@ -24,7 +24,8 @@ def rows(lab: Lab) -> Iterator[Row]:
     with open(directory / "image", "wb") as image:
         image.truncate(size)
     processes.launch("volume", *whale.cluster.command_line(
-        "volume", "serve", "disk", "--size", size, "--socket", directory / "volume"))
+        "volume", "serve", "disk", "--size", size, "--socket", directory / "volume",
+        "--cache", "writeback"))
     processes.launch("file", "nbdkit", "--foreground", "--exit-with-parent",
                      "--unix", directory / "file", "file", directory / "image")
 

@@ -43,7 +43,8 @@ class DiskTest(ClusterTest):
         self.expect(WHALE, "volume", "create", self.volume, "--size", size)
         for timeout in growing_timeouts(1):
             server = self.start(WHALE, "volume", "serve", self.volume, "--json",
-                                "--socket", "disk.sock", "--timeout", f"{timeout}s")
+                                "--socket", "disk.sock", "--timeout", f"{timeout}s",
+                                "--cache", "writeback")
             if line := read_line(server.stdout):
                 self.uri = json.loads(line)["uri"]
                 return server
@@ -113,8 +114,8 @@ class DiskTest(ClusterTest):
         return self.start("qemu-io", "--image-opts", "-t", "writeback", "driver=nbd,"
                           "server.type=unix,server.path=disk.sock,reconnect-delay=120")
 
-    def test_without_a_cache_a_restart_loses_no_write(self):
-        flags = ("--socket", "disk.sock", "--size", "1MiB", "--cache", "none")
+    def test_by_default_a_restart_loses_no_write(self):
+        flags = ("--socket", "disk.sock", "--size", "1MiB")
         server = self.serve(*flags)
         client = self.reconnecting_client()
         for pattern in 1, 2:
@@ -192,7 +193,8 @@ class DiskTest(ClusterTest):
         self.assertEqual(Path("exported").read_bytes(), Path("image").read_bytes())
 
     def test_fio_finds_all_flushed_writes_after_kills(self):
-        server = self.serve()
+        flags = ("--socket", "disk.sock", "--size", "16MiB", "--cache", "writeback")
+        server = self.serve(*flags)
         for kill in range(int(os.environ.get("WHALE_KILLS", 2))):
             job = ("fio", "--name=job", "--ioengine=nbd", f"--uri={self.uri}", "--rw=randwrite",
                    "--bs=4k", "--size=16M", f"--randseed={kill}", "--verify=pattern",
@@ -209,7 +211,7 @@ class DiskTest(ClusterTest):
             # So all writes but the last two were followed by a flush that succeeded.
             flushed = min(self.fio_result()["write"]["total_ios"] - 2, 4096)
             self.assertGreater(flushed, 10)
-            server = self.serve()
+            server = self.serve(*flags)
             self.expect(*job, "--verify_only", f"--io_size={flushed * 4096}")
             self.assertEqual(self.fio_result()["read"]["total_ios"], flushed)
 
@@ -219,7 +221,7 @@ class DiskTest(ClusterTest):
 
     def test_fenced_server_acknowledges_no_forced_write(self):
         for command in ("write -f -P 9 0 4k", "write -f -z 0 4k"):
-            old = self.serve("--socket", "old.sock", "--size", "1MiB")
+            old = self.serve("--socket", "old.sock", "--size", "1MiB", "--cache", "writeback")
             client = self.connect()
             self.assertIn("wrote", self.ask(client, "write -f -P 1 0 4k"))
             self.serve("--socket", f"new{len(command)}.sock")
@@ -229,7 +231,7 @@ class DiskTest(ClusterTest):
             self.finish(old, code=2, says="another writer")
 
     def test_signal_stores_the_cache_although_a_client_is_connected(self):
-        server = self.serve()
+        server = self.serve("--socket", "disk.sock", "--size", "16MiB", "--cache", "writeback")
         self.assertIn("wrote", self.ask(self.connect(), "write -P 5 0 4k"))
         server.terminate()
         self.finish(server)
