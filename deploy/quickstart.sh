@@ -17,5 +17,5 @@ data=$(mktemp -d "${TMPDIR:-/tmp}/whale-quickstart.XXXXXX")
 trap 'rm -rf "$data"' EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
-deploy/main_job.sh "$whale" "$data"
+deploy/main_job.sh "$whale" "$data" --domain shm
 echo "Try it yourself: $whale dev"

@@ -3,9 +3,11 @@
 
   settings_test.py WHALE [TEST...]
 """
+import json
 import os
 import signal
 import sys
+import tempfile
 import unittest
 from pathlib import Path
 
@@ -198,6 +200,22 @@ class DevTest(TestCase):
         self.assertIn("--key-tags, which cannot change", self.refusal(data, "--key-tags"))
         self.assertIn("--first-version, which cannot change",
                       self.refusal(data, "--first-version", 2**40))
+
+    def test_directory_on_a_disk_survives_a_power_loss_by_default(self):
+        disk = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp")))
+        if run("stat", "-f", "-c", "%T", disk).stdout.strip() == b"tmpfs":
+            self.skipTest("needs a disk")
+
+        def domain(data, *flags):
+            with self.dev(data, *flags) as cluster:
+                return json.dumps(cluster.status()["survives"])
+
+        self.assertIn("power", domain(disk / "new"))
+        in_memory = domain(disk / "old", "--domain", "shm")
+        self.assertNotIn("power", in_memory)
+        self.assertEqual(domain(disk / "old"), in_memory)
+        self.assertIn("another domain", self.refusal(disk / "old", "--domain", "disk"))
+        self.assertIn("another domain", self.refusal(disk / "old", "--persist", "interval=1s"))
 
 
 if __name__ == "__main__":

@@ -172,6 +172,10 @@ absl::Status RunDevCluster(const DevFlags& flags) {
   for (const std::string& name : flags.options->names()) {
     if (flags.options->Given(name)) dev.server.pool.given.insert(name);
   }
+  // Whoever names a directory expects its data after a power loss, too.
+  if (!dev.dir.empty() && !flags.options->Given("domain")) {
+    dev.server.pool.domain = "auto";
+  }
   // Before the start, since a script's next command does not wait for that.
   const bool has_other_cluster = WarnOfOtherCluster(dev.port);
   const ReadyFile ready_file(flags.ready_file);
@@ -201,11 +205,11 @@ void RegisterDev(Program& program) {
       "Starts a coordinator, the servers and a Redis gateway as child "
       "processes. The status page is on --port + 9, and the servers' HTTP "
       "ports begin at --port + 10. Needs neither root nor an RDMA NIC. With "
-      "--dir "
-      "the data survives a restart. Otherwise it is in\nshared memory, or in "
-      "/var/tmp with --domain disk or if /dev/shm is too small, and is "
-      "deleted at the end. Ctrl-C\nstops "
-      "everything.");
+      "--dir the data survives a restart, and on a disk also a power loss, "
+      "because --domain then defaults to auto. Flags for the policy also "
+      "change an existing cluster. Without --dir, the data is in\nshared "
+      "memory, or in /var/tmp with --domain disk or if /dev/shm is too small, "
+      "and is deleted at the end. Ctrl-C\nstops everything.");
   auto flags = std::make_shared<DevFlags>();
   Options& options = command.options;
   flags->options = &options;
