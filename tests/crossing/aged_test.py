@@ -80,7 +80,7 @@ def check_restore(aged, stage, backups, begin, end):
         target.server_flags = cluster.server_flags
         target.start(COORDINATOR, 1)
         target.wait_until_served_by(1)
-        target.tool("restore", backups)
+        target.tool("restore", backups, "--allow-lower-versions")
         with stage.sdk.connect(target.address, timeout=TIMEOUT_SECONDS) as client:
             aged.check_values(client)
             row.check_all({key: number_in(client.get(key)) for key in stage.judge.keys(PREFIX)},

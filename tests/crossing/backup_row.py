@@ -54,7 +54,8 @@ class Backup(ToolRow):
             for key in list(client.keys()):
                 client.delete(key)
             target.tool("volume", "delete", NAME, code=None)
-            target.tool("restore", self.directory, "--backup", number, "--overwrite")
+            target.tool("restore", self.directory, "--backup", number, "--overwrite",
+                        "--allow-lower-versions")
             state = state_in(target.tool("dump", "-", "--format", "json").stdout)
         self.check_all(state, begin, end)
         for group in GROUPS:

@@ -202,8 +202,13 @@ class BreaksTest(TestCase):
         old.tool("backup", self.backups)
         self.lose_pools(old, 1)  # after the last backup
         token = self.version(old)
-        warning = self.start().tool("restore", self.backups, "--quiet").stderr.decode()
-        flag = re.search(r"fencing tokens.* (--first-version \d+)", warning)[1].split()
+        copy = self.start()
+        refusal = copy.tool("restore", self.backups, "--quiet", code=2).stderr.decode()
+        flag = re.search(r"fencing tokens.* (--first-version \d+)", refusal)[1].split()
+        self.assertEqual(self.keys(copy), [])
+        copy.tool("restore", self.backups, "--overwrite", code=2)
+        copy.tool("restore", self.backups, "--allow-lower-versions")
+        self.assertEqual(self.keys(copy), sorted(KEYS))
 
         cluster = self.new_cluster("new")
         cluster.lease = SHORT_LEASE  # a recovery waits for it
@@ -264,9 +269,10 @@ class BreaksTest(TestCase):
                        "-c", script.replace("/dev/termination-log", "/dev/null"), code=code)
             return (done.stdout + done.stderr).decode()
 
-        old, new = self.start(), self.start()
+        old = self.start()
         self.fill(old)
         job("backup", old)
+        new = self.start("--first-version", self.listed()[0]["first_version"])
         job("backup", new, code=3)  # for which the Job is not tried again
         self.assertIn("restore.backup", job("restore", new, code=2))
         good = Path(self.listed()[0]["directory"]).relative_to(self.directory)

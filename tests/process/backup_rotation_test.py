@@ -40,7 +40,7 @@ def main(cluster, backups):
 
     def restored(path):
         cluster.tool("put", "key", "none")
-        cluster.tool("restore", path, "--overwrite")
+        cluster.tool("restore", path, "--overwrite", "--allow-lower-versions")
         return cluster.tool("get", "key").stdout.decode().strip()
 
     def expect(*series):
@@ -65,7 +65,8 @@ def main(cluster, backups):
     make_partial(partial)
     assert b"partial" in cluster.tool("backup", partial, "--list").stdout
     corrupt(broken)
-    assert broken.name.encode() in cluster.tool("restore", backups, "--overwrite", code=2).stderr
+    assert broken.name.encode() in cluster.tool(
+        "restore", backups, "--overwrite", "--allow-lower-versions", code=2).stderr
 
     # None of the first cluster's backups is good, so all of them stay.
     intact = {file: file.read_bytes() for file in backups.glob("full-*/000001/shard-0")}

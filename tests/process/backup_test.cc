@@ -148,8 +148,8 @@ TEST(BackupTest, ShardsAreConsistentWhileClientsWriteAndServersDie) {
   const auto client = second.Connect();
   for (int i = 0; i < backups; ++i) {
     const std::string out =
-        RunOk(second, {"restore", dir, "--overwrite", "--json", "--backup",
-                       absl::StrCat(i + 1)});
+        RunOk(second, {"restore", dir, "--overwrite", "--allow-lower-versions",
+                       "--json", "--backup", absl::StrCat(i + 1)});
     EXPECT_EQ(NumberIn(out, "keys"), 30'000 + 3 * kShards + 1) << out;
     for (const Counter::Keys& keys : counter.keys()) {
       const uint64_t a = ValueOf(client.get(), keys[0]);
@@ -242,12 +242,12 @@ TEST(BackupTest, LaterBackupsHaveWhatHasChanged) {
   std::ofstream(file, std::ios::binary) << bytes;
   EXPECT_TRUE(absl::StrContains(RunFails(first, {"backup", dir, "--verify"}),
                                 file + " is damaged"));
-  RunFails(second, {"restore", dir, "--overwrite"});
+  RunFails(second, {"restore", dir, "--overwrite", "--allow-lower-versions"});
   EXPECT_EQ(DumpOf(second, &restored_lifetimes).size(), 1u);
   bytes[bytes.size() / 2] ^= 1;
   std::ofstream(file, std::ios::binary) << bytes;
 
-  RunOk(second, {"restore", dir, "--overwrite"});
+  RunOk(second, {"restore", dir, "--overwrite", "--allow-lower-versions"});
   EXPECT_TRUE(DumpOf(second, &restored_lifetimes) == expected);
   EXPECT_EQ(restored_lifetimes, lifetimes);
   EXPECT_EQ(second.Stop(), 0);

@@ -187,5 +187,5 @@ echo "A trial on this host gets its own status, and the backup restores into it.
 stop server coordinator
 start_dev --replicas 1 --shards 1 --pool-bytes 72MiB --redis-port 0
 whale status --wait-whole --max-wait 3m
-whale restore "$destination/data"
+whale restore "$destination/data" --allow-lower-versions
 [[ $(whale get greeting) == hello ]] || fail "the backup has no data"

@@ -60,7 +60,7 @@ class SplitDataTest(LoadTest):
         restored = self.new_cluster("restored", self.cluster.port, shards=1)
         restored.start()
         restored.tool("status", "--wait-whole")
-        restored.tool("restore", self.directory / "backups")
+        restored.tool("restore", self.directory / "backups", "--allow-lower-versions")
         return restored
 
     def start_upgraded_sample(self):

@@ -71,7 +71,8 @@ class ToolsTest(TestCase):
         large = self.cluster(shards=3)
         large.tool("load", "-", stdin=b"".join(records))
         large.tool("backup", self.work / "backup")
-        said = cache.tool("restore", "--overwrite", self.work / "backup", code=2).stderr
+        said = cache.tool("restore", "--overwrite", self.work / "backup",
+                          "--allow-lower-versions", code=2).stderr
         self.assertIn(b"of the 500 keys are gone again", said)
 
     def test_commands_leave_the_keys_of_volumes_alone(self):
@@ -147,7 +148,8 @@ class ToolsTest(TestCase):
         self.assertIn(b"does not have volume broken", result.stderr)
 
         new = self.cluster()
-        self.assertIn(b"does not have volume broken", new.tool("restore", backups).stderr)
+        self.assertIn(b"does not have volume broken",
+                      new.tool("restore", backups, "--allow-lower-versions").stderr)
         self.assertEqual(self.exported(new, "intact"), IMAGE)
         self.assertIsNone(self.exported(new, "broken"))
         self.assertEqual(new.tool("get", "key").stdout, b"value")
@@ -165,7 +167,7 @@ class ToolsTest(TestCase):
 
         def restored(directory, code):
             new = self.cluster()
-            new.tool("restore", directory, code=code)
+            new.tool("restore", directory, "--allow-lower-versions", code=code)
             records = map(json.loads, new.tool("dump", "-", "--format", "json").stdout.splitlines())
             return [record["value"] for record in records], self.exported(new, "disk")
 
@@ -203,7 +205,7 @@ class ToolsTest(TestCase):
         for name, image in images.items():
             cluster.tool("volume", "import", name, "-", "--size", len(image), stdin=image)
         cluster.tool("backup", self.work / "backups")
-        new.tool("restore", self.work / "backups")
+        new.tool("restore", self.work / "backups", "--allow-lower-versions")
         self.assertEqual({name: self.exported(new, name) for name in images}, images)
 
     def test_flags_without_effect_are_named_and_keep_the_exit_code(self):

@@ -218,7 +218,8 @@ class SamplesTest(unittest.TestCase):
         backups = self.serve("format11", shards=3)
         cluster = self.empty_cluster()
         for number in (2, 3):
-            cluster.tool("restore", backups, "--overwrite", "--backup", number)
+            cluster.tool("restore", backups, "--overwrite", "--backup", number,
+                         "--allow-lower-versions")
             self.assert_has(self.dump(cluster), "format11")
 
     def assert_has_with_volume(self, cluster, name):
@@ -274,7 +275,8 @@ class SamplesTest(unittest.TestCase):
         cluster.wait_until_served_by(1, 2, 3)
         self.assert_has_with_volume(cluster, name)
         cluster.stop_all()
-        for words in (("restore", self.work / "backup"), ("load", self.work / "pools.jsonl")):
+        for words in (("restore", self.work / "backup", "--allow-lower-versions"),
+                      ("load", self.work / "pools.jsonl")):
             with Cluster(WHALE, self.work / words[0], PORT) as new:
                 new.start()
                 new.wait_until_served_by(1, 2, 3)
@@ -323,7 +325,7 @@ class SamplesTest(unittest.TestCase):
             self.assertEqual(listed(), [(one, [last]) for one, _ in (*old, ("1.1", []))])
             self.assertIn(f"whale restore {backups}/. --backup {len(old)}".encode(),
                           new.tool("restore", backups, code=2).stderr)
-            new.tool("restore", f"{backups}/.", "--backup", len(old))
+            new.tool("restore", f"{backups}/.", "--backup", len(old), "--allow-lower-versions")
             self.assert_has(self.dump(new), name)
             new.tool(*rotate)
             self.assertEqual(listed(), [*old, ("2.1", [])])
@@ -379,7 +381,8 @@ class SamplesTest(unittest.TestCase):
         backups = self.serve(sample, shards=1)
         cluster = self.empty_cluster()
         for number in sample_or_full((3, 4), (1, 2, 3, 4)):
-            cluster.tool("restore", backups, "--overwrite", "--backup", number)
+            cluster.tool("restore", backups, "--overwrite", "--backup", number,
+                         "--allow-lower-versions")
             # A restore deletes nothing.
             name = sample if number == 4 else f"{sample}-backup-{number}"
             wanted = records((self.work / f"{name}.jsonl").read_bytes())

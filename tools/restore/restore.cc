@@ -120,17 +120,39 @@ absl::Status WithWaysToRestore(const absl::Status& refusal,
                    "restore into an empty one, or give ", kOverwriteAdvice));
 }
 
+// kFailedPrecondition: the target could give versions, and so fencing tokens,
+// that an earlier cluster has given.
+absl::Status CheckVersionsGrow(const RestoreFlags& flags,
+                               const BackupHistory& history,
+                               const Manifest& source, Client* client) {
+  if (flags.allows_lower_versions) return absl::OkStatus();
+  WHALE_ASSIGN_OR_RETURN(const ClusterFacts target,
+                         LookAtCluster(flags.cluster, client));
+  if (source.cluster == target.cluster || !MayRepeatVersions(history, target)) {
+    return absl::OkStatus();
+  }
+  const uint64_t advised = FirstVersionAfter(history);
+  return absl::FailedPreconditionError(absl::StrCat(
+      "nothing was restored: this cluster would give versions and fencing "
+      "tokens that the old one has already given. ",
+      advised == 0
+          ? "No cluster can begin above them, so reset the versions that "
+            "programs have kept, and give"
+          : absl::StrCat("Restore into a new cluster whose coordinators start "
+                         "with --first-version ",
+                         advised,
+                         " (an empty store and empty pools, or whale dev with "
+                         "that flag). If no program keeps versions of the old "
+                         "cluster, as with a copy for tests, give"),
+      " --allow-lower-versions"));
+}
+
 // Tells backups that the cluster is half filled, before the first write.
 absl::StatusOr<RestoreReceipt> AnnounceRestore(const ClusterFlags& flags,
-                                               const BackupHistory& history,
                                                const Manifest& source,
                                                Client* client) {
   WHALE_ASSIGN_OR_RETURN(const ClusterFacts target,
                          LookAtCluster(flags, client));
-  const std::string warning = VersionWarning(history, target);
-  if (!warning.empty() && source.cluster != target.cluster) {
-    PrintNote("whale: warning: " + warning);
-  }
   RestoreReceipt receipt =
       BeginReceipt(source, target, absl::ToUnixMicros(absl::Now()));
   const absl::Status status = WriteReceipt(receipt, client);
@@ -178,6 +200,8 @@ absl::Status Restore(const RestoreFlags& flags) {
     WHALE_RETURN_IF_ERROR(WithWaysToRestore(CheckIsEmpty(client.get(), options),
                                             flags, history, client.get()));
   }
+  WHALE_RETURN_IF_ERROR(
+      CheckVersionsGrow(flags, history, folder.backups().back(), client.get()));
   // Nothing is written if a file is damaged.
   const bool is_quiet = flags.quiet || !NotesAreOnTerminal();
   Progress checks("verify", is_quiet);
@@ -185,8 +209,7 @@ absl::Status Restore(const RestoreFlags& flags) {
   Restorer restorer(client.get(), flags.cluster, is_quiet);
   WHALE_ASSIGN_OR_RETURN(
       const RestoreReceipt receipt,
-      AnnounceRestore(flags.cluster, history, folder.backups().back(),
-                      client.get()));
+      AnnounceRestore(flags.cluster, folder.backups().back(), client.get()));
   absl::Status status = restorer.Restore(folder, number);
   const std::vector<VolumeBackup>& volumes = folder.backups().back().volumes;
   const auto replaces =
@@ -243,7 +266,9 @@ void RegisterRestore(Program& program) {
   Command& command = program.Add(
       "restore", "Writes the keys of a backup into the cluster",
       "Reads a directory of whale backup, and first checks all its files. "
-      "The keys get new versions.\nKeys with a TTL expire at their original "
+      "The keys get new versions. Another cluster than the backup's must have "
+      "been formed with the --first-version that whale backup --list "
+      "prints.\nKeys with a TTL expire at their original "
       "time. Volumes are restored after the keys.\n\nIf the newest backup "
       "follows an open break, such as a new cluster or lost data, it restores "
       "nothing without --backup, and prints the command for each side.\n\n"
@@ -270,6 +295,13 @@ void RegisterRestore(Program& program) {
       "also write into a cluster that has keys. This undoes later writes to "
       "all keys and volumes of the backup, and fences the volumes' writers. "
       "Other keys stay");
+  command.options.AddFlag(
+      "allow-lower-versions", &flags->allows_lower_versions,
+      "also write into a cluster that gives versions and fencing tokens of the "
+      "backup's cluster again, such as a copy for tests");
+  command.options.UnneededIf({"allow-lower-versions"},
+                             "--lost writes only into the backup's own cluster",
+                             [flags] { return flags->lost; });
   command.options.AddFlag("quiet", &flags->quiet, "no progress, no summary");
   command.options.AddFlag("json", &flags->json, "print the summary as JSON");
   command.options.AddArgument(

@@ -47,7 +47,7 @@ rules:
     resourceNames: {{ list (include "whale.tlsSecret" .) (include "whale.tokensSecret" .) (print $name "-ca") (print $name "-client") | toJson }}
     verbs: [get, create, patch]
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}, {{ $name }}-coordinator], verbs: [get]}
-  - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ $name }}-fixed], verbs: [get, create, patch]}
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ $name }}-fixed, {{ $name }}-restore], verbs: [get, create, patch]}
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list]}
 {{- end }}
 

@@ -23,6 +23,9 @@ spec:
 {{- with .Values.restore }}
 {{- if .claim }}
 ---
+{{ include "whale.job" (dict "root" $ "component" "version" "account" "hooks" "claim" .claim
+      "hook" (list "pre-install" 2) "scripts" "version.sh" "env" (dict "DIRECTORY" .directory)) }}
+---
 {{ include "whale.job" (merge (dict "component" "restore" "token" "read-write" "claim" .claim
       "hook" (list "post-install" 0) "scripts" "restore.sh" "env"
       (dict "DIRECTORY" .directory "BACKUP" (.backup | default 0 | int))) $pod) }}

@@ -38,6 +38,11 @@ spec:
     {{- include "whale.pod" $pod | nindent 4 }}
       containers:
         {{- include "whale.container" $pod | nindent 8 }}
+            {{- if .Values.restore.claim }}
+            # From files/version.sh.
+            - name: WHALE_FIRST_VERSION
+              valueFrom: {configMapKeyRef: {name: {{ include "whale.name" . }}-restore, key: first-version, optional: true}}
+            {{- end }}
           args:
             {{- include "whale.coordinatorArgs" . | nindent 12 }}
           ports: [{name: control, containerPort: 7400}, {name: http, containerPort: 7409}]
