@@ -81,6 +81,7 @@ bool HealthWatch::Tick() {
   const int64_t now_ns = runtime_->now_ns;
   const int64_t delay_ns = now_ns - tick_ns_;
   turn_delays_.Add(delay_ns, now_ns);
+  minute_turn_delays_.Add(delay_ns, now_ns);
   const uint64_t moved_bytes = MovedBytes(*runtime_);
   if (moved_bytes != moved_bytes_) dozes_from_ns_ = now_ns + kDozeAfterNs;
   dozes_ = now_ns >= dozes_from_ns_ && !peers_.AwaitsProbe();
@@ -104,6 +105,7 @@ void HealthWatch::FillReport(proto::ServerReport* report) const {
   report->set_turn_delay_us(turn_delays_.MedianUs(runtime_->now_ns));
   report->set_best_turn_delay_us(turn_delays_.best_us());
   report->set_mean_turn_delay_us(turn_delays_.MeanUs(runtime_->now_ns));
+  report->set_minute_turn_delay_us(minute_turn_delays_.Us(runtime_->now_ns));
   report->set_has_traffic(runtime_->now_ns < traffic_until_ns_);
 }
 

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 
+#include "node/health/minute_mean.h"
 #include "node/health/usual_time.h"
 
 namespace whale::node::recent_median_test {
@@ -67,6 +68,16 @@ TEST_F(RecentMedianTest, MeanShowsOnlyStallsThatRecur) {
   }
   EXPECT_EQ(MedianUs(), 1000u);
   EXPECT_NEAR(static_cast<double>(mean_us()), 11'000, 1000);
+}
+
+TEST(MinuteMean, CountsIdleTimeAsZeroAndForgets) {
+  MinuteMean mean;
+  EXPECT_EQ(mean.Us(0), 0u);
+  for (int64_t s = 0; s < 30; ++s) mean.Add(12 * kMs, s * 1000 * kMs);
+  EXPECT_EQ(mean.Us(30'000 * kMs), 6000u);
+  for (int64_t s = 30; s < 90; ++s) mean.Add(kMs, s * 1000 * kMs);
+  EXPECT_EQ(mean.Us(89'000 * kMs), 1000u);
+  EXPECT_EQ(mean.Us(150'000 * kMs), 0u);
 }
 
 TEST(UsualTime, FollowsALongerTimeOnlyAfterADay) {

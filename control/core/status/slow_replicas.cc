@@ -56,6 +56,11 @@ class MemberTimings {
       : members_(members), uses_means_(uses_means) {}
 
   Timing Disk(const proto::ServerReport& own) const {
+    if (MayBeChance(own, [](const proto::ServerReport& report) {
+          return report.disk_evidence().minute_wait_us();
+        })) {
+      return {};
+    }
     Timing timing{.time_us = SyncUs(own), .included_us = DelayUs(own)};
     for (const proto::ServerReport* other : members_) {
       const uint64_t us = SyncUs(*other);
@@ -69,6 +74,11 @@ class MemberTimings {
   }
 
   Timing Cpu(const proto::ServerReport& own) const {
+    if (MayBeChance(own, [](const proto::ServerReport& report) {
+          return report.minute_turn_delay_us();
+        })) {
+      return {};
+    }
     Timing timing{.time_us = DelayUs(own)};
     for (const proto::ServerReport* other : members_) {
       timing.expected_us =
@@ -93,6 +103,24 @@ class MemberTimings {
   }
 
  private:
+  // If all members stall now and then, each has the worst five seconds in turn.
+  // So the last minute must agree: the member was much worse than all others,
+  // or it was slow all that time beside the best one.
+  bool MayBeChance(const proto::ServerReport& own,
+                   uint64_t (*minute_us)(const proto::ServerReport&)) const {
+    // Servers of the last release do not measure it.
+    if (!uses_means_ || minute_us(own) == 0) return false;
+    Timing beside_best{.time_us = minute_us(own)};
+    uint64_t worst_us = 0;
+    for (const proto::ServerReport* other : members_) {
+      if (other == &own) continue;
+      worst_us = std::max(worst_us, minute_us(*other));
+      beside_best.expected_us =
+          std::min(beside_best.expected_us, minute_us(*other));
+    }
+    return minute_us(own) / kNoticeFactor < worst_us && !beside_best.is_slow();
+  }
+
   uint64_t DelayUs(const proto::ServerReport& report) const {
     return uses_means_ ? report.mean_turn_delay_us() : report.turn_delay_us();
   }
