@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "common/restart_advice.h"
 #include "daemon/base/logging.h"
 #include "pmem/lost_file.h"
 
@@ -52,7 +53,7 @@ void PoolWatch::Run() {
       Log(LogLevel::kWarning,
           "the pool's memory was removed from /dev/shm, so a crash of this "
           "process now acts like a power loss; restart the server, and run it "
-          "as a system user (logind's RemoveIPC)",
+          "as a system user (logind's RemoveIPC)" WHALE_RESTART_CONDITION,
           {{"path", file_->memory_path()}});
     }
   }

@@ -159,7 +159,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Live data fills more than 80 % of a pool
-          description: Puts are refused from 92 % on. Delete keys, or restart the server with a larger --pool-bytes. `whale status` names other ways.
+          description: Puts are refused from 92 % on. Delete keys, or see `whale status`, which says how to get more space.
       - alert: WhaleReplicationLag
         expr: max(whale_shard_lag_seconds) > 5
         for: 1m

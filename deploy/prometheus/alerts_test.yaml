@@ -199,7 +199,7 @@ tests:
           - exp_labels: {severity: warning}
             exp_annotations:
               summary: Live data fills more than 80 % of a pool
-              description: Puts are refused from 92 % on. Delete keys, or restart the server with a larger --pool-bytes. `whale status` names other ways.
+              description: Puts are refused from 92 % on. Delete keys, or see `whale status`, which says how to get more space.
   - name: a cache is full
     interval: 1m
     input_series:

@@ -37,7 +37,7 @@ TEST_F(RefillFaultsTest, ShardThatIsRefilledIsNotDeclaredLost) {
   RestartEmpty(2);
   Run(4 * kSecond);
   EXPECT_THAT(AdviceIn(Warnings()),
-              ElementsAre("declare-lost 0,1 --discard-remains --confirm"));
+              ElementsAre("declare-lost 0,1 --discard-remains"));
   EXPECT_THAT(Status().without_complete_pool(), ElementsAre(0, 1));
   EXPECT_FALSE(IsActive(2));
   EXPECT_FALSE(Admin("declare-lost 2 --discard-remains"));

@@ -64,7 +64,7 @@ expect "the coordinator's log" 0 'store is empty' cat "$work"/coordinator*.log
 stop server-{1,2,3}
 rm -r "$work"/server-[123]
 serve 1 2 3
-await_status "lost pools" 'whale admin declare-lost 0,1 --confirm'
+await_status "lost pools" 'whale admin declare-lost 0,1. shows'
 expect "a look at the shards" 0 'Nothing was changed' "$whale" admin declare-lost all
 expect "declared lost" 0 'shard 1 is declared lost' "$whale" admin declare-lost all --confirm
 whole "the empty cluster"

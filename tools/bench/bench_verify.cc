@@ -97,7 +97,9 @@ std::string VerifyText(const verify::Report& report,
   add("last error: ", report.last_error);
   add("only current members were read: ", report.not_whole);
   if (report.keys_left > 0) {
-    add("keys are left; remove them with whale delete --prefix ", prefix);
+    add("keys are left; before you delete them, count them with whale delete "
+        "--dry-run --prefix ",
+        prefix);
   }
   for (const std::string& problem : found.problems) add("", problem);
   for (const std::string& doubt : found.doubts) add("undecided: ", doubt);

@@ -67,7 +67,7 @@ absl::StatusOr<Cut> ComputeCut(const proto::StoredShard& stored,
 
 // The error if only `replicas` can stay with `leader`, because the others have
 // values that it lacks.
-absl::Status EachLacksValues(uint32_t leader, size_t replicas);
+absl::Status EachLacksValues(uint32_t shard, uint32_t leader, size_t replicas);
 
 }  // namespace whale::control
 

@@ -59,7 +59,8 @@ std::string LimitText(std::span<const PlannedReplica> replicas,
 
 std::string CapacityAdvice(const proto::StoredState& plan,
                            std::span<const PlannedReplica> replicas,
-                           const proto::Capacity& capacity) {
+                           const proto::Capacity& capacity,
+                           const std::set<uint32_t>& restartable) {
   const uint64_t soon_bytes =
       capacity.free_bytes() +
       (capacity.live_bytes() + capacity.free_bytes()) / kTogetherPart;
@@ -70,9 +71,16 @@ std::string CapacityAdvice(const proto::StoredState& plan,
     all.insert(replica.server);
     if (replica.ClusterFreeBytes() <= soon_bytes) full.insert(replica.server);
   }
-  std::string advice = absl::StrCat(
-      "restart ", NamedServers(full), " with a larger --pool-bytes",
-      full.size() == 1 ? "" : ", one at a time", ", or see what ");
+  const bool may_restart = std::ranges::includes(restartable, full);
+  std::string advice = "see what ";
+  if (may_restart) {
+    advice = absl::StrCat(
+        "restart ", NamedServers(full), " with a larger --pool-bytes",
+        full.size() == 1
+            ? ""
+            : ", one at a time and each when all replicas are back",
+        ", or ", advice);
+  }
   // Smaller shards let servers with free space take a part of the load.
   if (full.size() < all.size() && replicas.size() < 4 * all.size() &&
       plan.shard_count() < kMaxSplitShards) {
@@ -85,6 +93,12 @@ std::string CapacityAdvice(const proto::StoredState& plan,
   if (!capacity.idle_servers().empty()) {
     absl::StrAppend(&advice, "; no replica is on ",
                     NamedServers(capacity.idle_servers()));
+  }
+  if (!may_restart) {
+    absl::StrAppend(&advice,
+                    ". A larger --pool-bytes helps too, but only when "
+                    "the shards can spare ",
+                    NamedServers(full), " for a moment");
   }
   // A record never crosses the end of a segment.
   if (plan.segment_bytes() == 2 * kMaxValueBytes) {

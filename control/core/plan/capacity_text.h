@@ -5,6 +5,7 @@
 #define WHALE_CONTROL_CORE_PLAN_CAPACITY_TEXT_H_
 
 #include <cstdint>
+#include <set>
 #include <span>
 #include <string>
 
@@ -18,10 +19,12 @@ namespace whale::control {
 std::string LimitText(std::span<const PlannedReplica> replicas,
                       const PlannedReplica& first, uint64_t segment_bytes);
 
-// `capacity`: of `replicas`, with all but its texts.
+// `capacity`: of `replicas`, with all but its texts. `restartable`: the only
+// servers whose restart it may advise.
 std::string CapacityAdvice(const proto::StoredState& plan,
                            std::span<const PlannedReplica> replicas,
-                           const proto::Capacity& capacity);
+                           const proto::Capacity& capacity,
+                           const std::set<uint32_t>& restartable);
 
 // Returns "; shard 1 is skewed: ..." for the shard with the most data per hash,
 // if that is at least twice as much as the others have, and fills a tenth of a

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "common/restart_advice.h"
 #include "logstore/pool_shares.h"
 #include "proto/shard_counts.h"
 
@@ -90,8 +91,8 @@ absl::Status SplitSpace::Check(const proto::StoredState& state,
       "server ", server, " has no free space for shard ", child,
       ", which needs ", wanted * state.segment_bytes() >> 20U,
       " MiB and would get ", available * state.segment_bytes() >> 20U,
-      " MiB: add servers first (`whale admin add-server`), restart it with a "
-      "larger --pool-bytes, or ask for fewer shards"));
+      " MiB: add servers first (`whale admin add-server`), give it a "
+      "larger --pool-bytes, or ask for fewer shards" WHALE_RESTART_CONDITION));
 }
 
 }  // namespace whale::control

@@ -31,6 +31,10 @@ void AddShards(const ClusterView& cluster,
                const std::vector<ShardMachine>& shards,
                const CopyProgress& progress, proto::ClusterStatus* status);
 
+// Adds the capacity, and one warning for all pools that are nearly full.
+// REQUIRES: the status has its suspicions and shards.
+void AddCapacity(const ClusterView& cluster, proto::ClusterStatus* status);
+
 }  // namespace whale::control
 
 #endif  // WHALE_CONTROL_CORE_STATUS_CLUSTER_STATUS_H_

@@ -10,9 +10,13 @@
 namespace whale::control::cluster_status_test {
 namespace {
 
+using ::testing::AllOf;
+using ::testing::Each;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
+using ::testing::Not;
+using ::testing::StartsWith;
 using ::testing::UnorderedElementsAre;
 
 TEST(Status, WarnsBeforeLiveDataFillsAPool) {
@@ -28,6 +32,24 @@ TEST(Status, WarnsBeforeLiveDataFillsAPool) {
   EXPECT_THAT(cluster.core().Status(cluster.now_ns).warnings(),
               ElementsAre(HasSubstr("shard 1 fills 80 % of its part of the "
                                     "pool of server 2")));
+}
+
+TEST(Status, FullPoolsGetOneWarningThatStopsNoNeededServer) {
+  FakeCluster cluster(WithShards(3));
+  cluster.Form();
+  for (uint32_t server = 1; server <= 3; ++server) {
+    for (uint32_t shard = 0; shard < 3; ++shard)
+      cluster.server(server).shard(shard).set_fullness(900 + shard);
+    cluster.Say(server);
+  }
+  cluster.Settle();
+  EXPECT_THAT(cluster.Status().warnings(),
+              ElementsAre(AllOf(StartsWith("shard 2 fills 90 %"),
+                                HasSubstr("also above 80 %: shards 0, 1. "),
+                                Not(HasSubstr("evict")))));
+  cluster.Kill(1);
+  cluster.Rounds(20);
+  EXPECT_THAT(cluster.Status().warnings(), Each(Not(HasSubstr("restart"))));
 }
 
 TEST(Status, DemandsNoFlagForAChangedNumberOfReplicas) {

@@ -139,7 +139,8 @@ std::string WhyStillDamaged(const ShardView& view) {
       ". Start the other servers of this shard and let them copy it");
   if (whole > 0) {
     absl::StrAppend(&text, ", or let fewer replicas go on: `whale admin ",
-                    "set-policy --min-replicas ", whole, "` for this shard");
+                    "set-policy --min-replicas ", whole, " --shards ",
+                    view.shard, "`");
   }
   return text;
 }

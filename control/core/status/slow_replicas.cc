@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/unit_text.h"
+#include "control/core/status/stoppable_servers.h"
 
 namespace whale::control {
 namespace {
@@ -179,7 +180,11 @@ class MemberTimings {
   const bool uses_means_;
 };
 
-std::string SlowReplicaWarning(const SlowReplica& slow) {
+std::string SlowReplicaWarning(const SlowReplica& slow, bool may_stop) {
+  const char* const disk_advice =
+      may_stop ? ". Check or replace that disk"
+               : ". Check that disk, but keep its server running, because a "
+                 "shard cannot spare it now";
   const std::string time = HumanTime(slow.time_us);
   const std::string expected = HumanTime(slow.expected_us);
   const bool is_steady = !slow.is_intermittent;
@@ -191,14 +196,13 @@ std::string SlowReplicaWarning(const SlowReplica& slow) {
             "the disk of server ", slow.server,
             " is slow, but writes do not wait for it: it needs ", time, mean,
             " to store a write, and another replica ",
-            slow.expected_us == 0 ? "no time" : expected,
-            ". Check or replace that disk");
+            slow.expected_us == 0 ? "no time" : expected, disk_advice);
       }
       return absl::StrCat(
           "writes wait for the disk of server ", slow.server,
           is_steady ? ": a sync takes " : ": its stalls cost a write ", time,
           mean, ", but ", slow.expected_us == 0 ? "no time" : expected,
-          " at another replica. Check or replace that disk");
+          " at another replica", disk_advice);
     case SlowPart::kCpu:
       return absl::StrCat("writes wait for the CPU of server ", slow.server,
                           ": it runs ", time, " late", mean,
@@ -273,7 +277,8 @@ void WarnOfSlowReplicas(proto::ClusterStatus* status) {
              suspicion.rejoin_in_us() == 0;
     };
     if (std::ranges::none_of(status->suspicions(), has_warning)) {
-      status->add_warnings(SlowReplicaWarning(slow));
+      status->add_warnings(SlowReplicaWarning(
+          slow, StoppableServers(*status).contains(slow.server)));
     }
   }
 }
