@@ -174,7 +174,9 @@ class EtcdClient::Impl {
     }
     return absl::UnavailableError(
         absl::StrCat("etcd at ", absl::StrJoin(address_.endpoints, ", "),
-                     " gives no answer: ", why));
+                     " gives no answer: ", why,
+                     "; start the members of etcd that are down, or check the "
+                     "network to them"));
   }
   // A write takes up to three round trips: to a member, from there to etcd's
   // leader, and to a quorum.

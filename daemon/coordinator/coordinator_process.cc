@@ -125,8 +125,10 @@ absl::StatusOr<std::unique_ptr<HttpEndpoint>> StartHttp(
   handlers["/healthz"] = [=] { return Health(*server); };
   handlers["/readyz"] = [=] { return Readiness(*server); };
   handlers["/status.json"] = [=] {
-    return StatusResponse(server->Status(kStatusTimeout), server->leader(),
-                          address.port);
+    return StatusResponse(server->Status(kStatusTimeout),
+                          {.leader = server->leader(),
+                           .leader_http_port = address.port,
+                           .store_fails = server->StoreFails()});
   };
   return HttpEndpoint::Start(address, std::move(handlers));
 }

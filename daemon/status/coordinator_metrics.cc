@@ -1,12 +1,15 @@
 #include "daemon/status/coordinator_metrics.h"
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 
 #include "absl/strings/str_cat.h"
 #include "control/core/status/cluster_verdict.h"
+#include "control/core/status/health_status.h"
 #include "control/rpc/listener.h"
 #include "daemon/base/metric_families.h"
+#include "daemon/status/status_lookup.h"
 
 namespace whale::daemon {
 namespace {
@@ -151,7 +154,9 @@ void AddStatus(const proto::ClusterStatus& status, MetricFamilies* families) {
       "coordinator_servers", "Servers of the cluster", MetricType::Gauge);
   MetricFamilies::Add(servers, static_cast<double>(alive),
                       {{"state", "alive"}});
-  MetricFamilies::Add(servers, static_cast<double>(map.servers_size() - alive),
+  MetricFamilies::Add(servers,
+                      static_cast<double>(map.servers_size() - alive +
+                                          std::ssize(UnheardServers(status))),
                       {{"state", "away"}});
   MetricFamily& shards = families->Family(
       "coordinator_shards", "Shards of the cluster", MetricType::Gauge);
@@ -219,7 +224,7 @@ std::string CoordinatorMetrics::Text(
   MetricFamilies families;
   AddOne(&families, "coordinator_leads", "Whether this coordinator leads",
          status.ok());
-  if (status.ok()) {
+  if (status.ok() && control::CheckReportsHaveCome(*status).ok()) {
     AddVerdict(control::VerdictOf(*status), &families);
     AddStatus(*status, &families);
     AddHealth(*status, &families);

@@ -52,7 +52,7 @@ TEST(StatusResponse, HidesHashesOfKeys) {
   proto::ShardMissing* missing = status.add_missing();
   missing->set_values(7);
   missing->add_first()->set_key_hash(0xabcdef);
-  const HttpResponse response = StatusResponse(status, "", 7409);
+  const HttpResponse response = StatusResponse(status);
   EXPECT_EQ(response.status, 200);
   const Json json = Json::parse(response.body);
   EXPECT_EQ(json["shards"][0]["missing_values"], 7);
@@ -61,14 +61,22 @@ TEST(StatusResponse, HidesHashesOfKeys) {
 
 TEST(StatusResponse, OfAStandbyNamesTheLeaderAndItsPage) {
   const absl::Status standby = absl::UnavailableError("stands by");
-  const HttpResponse response = StatusResponse(standby, "[fd00::1]:7400", 7409);
+  const HttpResponse response = StatusResponse(
+      standby, {.leader = "[fd00::1]:7400", .leader_http_port = 7409});
   EXPECT_EQ(response.status, 503);
   const Json json = Json::parse(response.body);
   EXPECT_EQ(json["error"], "stands by");
   EXPECT_EQ(json["leader"], "[fd00::1]:7400");
   EXPECT_EQ(json["leader_page"], "http://[fd00::1]:7409/");
-  EXPECT_EQ(Json::parse(StatusResponse(standby, "", 7409).body)["leader_page"],
-            "");
+  EXPECT_EQ(json["state"], "stands_by");
+  EXPECT_EQ(
+      Json::parse(
+          StatusResponse(standby, {.leader = "a:7400"}).body)["leader_page"],
+      "");
+  EXPECT_EQ(Json::parse(StatusResponse(standby).body)["state"], "election");
+  EXPECT_EQ(Json::parse(
+                StatusResponse(absl::DeadlineExceededError("")).body)["state"],
+            "hangs");
 }
 
 }  // namespace

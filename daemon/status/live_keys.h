@@ -10,10 +10,11 @@
 namespace whale::daemon {
 
 // The index also has deleted keys until the log is cleaned, and Whale's own,
-// such as the pages of volumes.
+// such as the pages of volumes. The keys of all Redis databases count.
 inline uint64_t LiveKeysOf(const proto::ShardReport& report) {
   const uint64_t others = report.deleted_keys() + report.reserved_keys();
-  return report.records() - std::min(report.records(), others);
+  return report.records() - std::min(report.records(), others) +
+         report.database_keys();
 }
 
 }  // namespace whale::daemon

@@ -1,6 +1,7 @@
 #include "daemon/status/status_lookup.h"
 
 #include "absl/strings/ascii.h"
+#include "daemon/status/live_keys.h"
 
 namespace whale::daemon {
 
@@ -20,6 +21,31 @@ const proto::ShardReport* ShardOf(const proto::ServerReport* report,
     if (s.shard() == shard) return &s;
   }
   return nullptr;
+}
+
+std::vector<uint32_t> UnheardServers(const proto::ClusterStatus& status) {
+  std::vector<uint32_t> unheard;
+  for (const proto::Suspicion& suspicion : status.suspicions()) {
+    if (ReportOf(status, suspicion.server_id()).report == nullptr)
+      unheard.push_back(suspicion.server_id());
+  }
+  return unheard;
+}
+
+std::optional<uint64_t> KeysOfCluster(const proto::ClusterStatus& status) {
+  if (status.map().shards().empty() ||
+      status.split().step() >= proto::SPLIT_NAME) {
+    return std::nullopt;
+  }
+  uint64_t keys = 0;
+  for (const proto::ShardEntry& shard : status.map().shards()) {
+    if (!shard.active() || shard.members().empty()) return std::nullopt;
+    const proto::ShardReport* const primary =
+        ShardOf(ReportOf(status, shard.members(0)).report, shard.shard());
+    if (primary == nullptr) return std::nullopt;
+    keys += LiveKeysOf(*primary);
+  }
+  return keys;
 }
 
 std::string_view RoleName(size_t position, size_t members, uint32_t mirrors) {

@@ -6,8 +6,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "proto/control.pb.h"
 
@@ -24,6 +26,14 @@ Reported ReportOf(const proto::ClusterStatus& status, uint32_t server);
 // nullptr.
 const proto::ShardReport* ShardOf(const proto::ServerReport* report,
                                   uint32_t shard);
+
+// Servers that have run, but have not reported to this leader. The map omits
+// them.
+std::vector<uint32_t> UnheardServers(const proto::ClusterStatus& status);
+
+// The live keys of all shards. Returns nothing while a shard does not serve, or
+// while a split has some keys in two shards.
+std::optional<uint64_t> KeysOfCluster(const proto::ClusterStatus& status);
 
 // Role of the member at `position` of `members`, with `mirrors` mirrors:
 // "primary", "mirror", "head", "middle", "tail".

@@ -82,6 +82,13 @@ expect "a deleted key is not counted" 'Keys 0 ' "$(text_of numbers)"
 expect "the capacity is shown" 'space for [0-9.]+ MiB more' "$(text_of capacity)"
 expect "an empty cluster gets no advice" '^true$' 'document.getElementById("capacity-advice").hidden'
 expect "positions have a label and an age" 'Server 1 log at byte [0-9][^ ]* [0-9.]+ [^ ]*s ago' "$(text_of chains)"
+expect "no replica has a full bar" '^0$' 'document.querySelectorAll(".station .gauge:not([hidden])").length'
+expect "pointing at a server leaves its bar" '^true$' '((card, color) => {
+  const before = color();
+  card.dispatchEvent(new Event("pointerover", {bubbles: true}));
+  return card.classList.contains("lit") && color() === before;
+})(document.querySelector("#servers li"),
+   () => getComputedStyle(document.querySelector("#servers .gauge")).backgroundColor)'
 expect "servers show the measure of the headline" 'Fullest replica: [0-9]+ % live data' \
   "$(text_of servers)"
 
@@ -180,6 +187,7 @@ expect "a dead server is unreachable" "Server 2 is unreachable" "$TITLE"
 expect "the advice is that of the manual" 'Replace a lost host' "$(text_of verdict-cure)"
 expect "shards continue with two servers" "primary mirror unreachable" "$ROLES"
 expect "the verdict is that of the status" '^degraded: every shard serves' "$(text_of verdict-line)"
+expect "no other server is to be stopped" 'No server may be stopped now' "$(text_of stoppable)"
 expect "the change is listed" "server 2 left" 'document.getElementById("changes").innerText'
 serve 2
 expect "the server returned" "All is well" "$TITLE"
@@ -204,7 +212,22 @@ errors=$(driver POST /se/log '{"type": "browser"}' |
   jq 'map(select(.message | test("/status.json - .* 503 ") | not))')
 [[ $errors == "[]" ]] || fail "the browser complains: $errors"
 
+# The tab is hidden while the coordinator hangs, and makes no request.
+evaluate 'Object.defineProperty(document, "hidden", {get: () => window.is_hidden}) && (window.is_hidden = true)' >/dev/null
+kill -STOP "${pids[coordinator]}"
+expect "old data is marked at once" '^true$' '(() => {
+  const now = Date.now;
+  Date.now = () => now() + 14000;
+  window.is_hidden = false;
+  document.dispatchEvent(new Event("visibilitychange"));
+  Date.now = now;
+  return document.body.classList.contains("old") && '"$TITLE"' !== "All is well";
+})()'
 kill -KILL "${pids[coordinator]}"
 expect "the coordinator is gone" "No connection" "$TITLE"
 start_coordinator --shards 3
 expect "the page connects again" "All is well" "$TITLE"
+
+kill -KILL "${pids[coordinator]}" "${pids[server-4]}"
+start_coordinator --shards 3
+expect "a server that never reports keeps its card" 'Server 4 unreachable .* pool unknown' "$(text_of servers)"

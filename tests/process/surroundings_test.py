@@ -24,6 +24,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.case import PORT, WHALE, TestCase  # noqa: E402
 from support.cluster import COORDINATOR, ROOT, SERVERS, Cluster, sample_or_full  # noqa: E402
 from support.disks import Disk  # noqa: E402
+from support.page import Page  # noqa: E402
 from support.peers import Etcd, tls_flags  # noqa: E402
 from support.processes import DEADLINE_SECONDS, pause, run, wait_for  # noqa: E402
 
@@ -291,7 +292,8 @@ class SurroundingsTest(TestCase):
         self.assertNotIn("refused the connection", "".join(map(cluster.log, SERVERS)))
 
         cluster.replace("tokens", listed)
-        wait_for("the verdict", lambda: cluster.status()["verdict"]["cause"] == "token_removed")
+        view = Page(cluster.directory, cluster.http_port(COORDINATOR)).view_with("token_removed")
+        self.assertEqual(view["title"], "Servers use a token that was removed")
         wait_for("the log", lambda: "servers 1, 2, 3 was removed" in cluster.log(COORDINATOR))
         cluster.tool("admin", "rotate-key")
         cluster.wait_until_it_says("refuses servers at 127.0.0.1: the token is not known")

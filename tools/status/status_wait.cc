@@ -41,6 +41,7 @@ StatusWait::Step StatusWait::OnPoll(
     absl::Duration now) {
   if (!status.ok()) return Miss(std::string(status.status().message()), now);
   if (status->verdict().cause() == "forming" &&
+      status->map().cluster_uuid().empty() &&
       now < std::min(kTimeToForm, max_wait_)) {
     return Miss("the cluster is not formed yet", now);
   }

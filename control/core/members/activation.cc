@@ -33,7 +33,7 @@ std::string WhyNotAllServe(const ShardView& view) {
   if (!cluster.IsPresent(member)) {
     return absl::StrCat(
         cluster.registry.WhyAway(member, cluster.silence_ns, cluster.now_ns),
-        "; the shard goes on when it returns or its lease is over");
+        WhenShardContinues(view));
   }
   const std::string& note = cluster.registry.Find(member)->report.note();
   return absl::StrCat("server ", member, " does not serve in epoch ",

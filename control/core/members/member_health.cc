@@ -78,6 +78,9 @@ void NoteFailover(const ShardView& view, const std::vector<uint32_t>& survivors,
     if (Contains(survivors, member)) continue;
     const Cause cause = HealthOf(view, member).cause;
     record->cause = cause == Cause::kNone ? Cause::kCutOff : cause;
+    // The change may have begun for another member, such as one that has
+    // restarted and stays. Readers want to know why this one has left.
+    if (cause != Cause::kNone) record->reason = TextOf(cause, member);
     if (IsByEvidence(cause)) {
       const Verdict& verdict = view.cluster.suspicions.Of(member).verdict();
       record->evidence = verdict.evidence;

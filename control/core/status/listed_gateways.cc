@@ -25,6 +25,23 @@ bool IsGatewayAt(const proto::GatewayReport& report, const std::string& entry) {
   return own.ok() && is_entry(HostPort{report.host(), own->port}.Text());
 }
 
+void WarnOfLostGateways(proto::ClusterStatus* status) {
+  const auto is_listed = [status](const proto::GatewayStatus& gateway) {
+    return std::ranges::any_of(status->listed_gateways().addresses(),
+                               [&](const auto& entry) {
+                                 return IsGatewayAt(gateway.report(), entry);
+                               });
+  };
+  auto& lost = *status->mutable_lost_gateways();
+  lost.erase(std::remove_if(lost.begin(), lost.end(), is_listed), lost.end());
+  for (const proto::GatewayStatus& gateway : lost) {
+    status->add_warnings(absl::StrCat(
+        "no report from the gateway ", gateway.report().address(), " on ",
+        gateway.report().host(), " for ", gateway.report_age_us() / 1'000'000,
+        " s, and it did not shut down; read its log, and start it again"));
+  }
+}
+
 }  // namespace
 
 void FindSilentGateways(const std::vector<const proto::GatewayReport*>& reports,
@@ -56,6 +73,7 @@ void AddListedGateways(const std::vector<std::string>& addresses,
   proto::ListedGateways* const listed = status->mutable_listed_gateways();
   listed->mutable_addresses()->Add(addresses.begin(), addresses.end());
   FindSilentGateways(reports, listed);
+  WarnOfLostGateways(status);
   if (listed->silent().empty()) return;
   status->add_warnings(absl::StrCat(
       "no report from ", SilentGatewaysText(*listed),

@@ -1,7 +1,7 @@
 // Finds the gateways that `sentinel-peers` lists, and that do not report.
 //
 // Only the list says which gateways should run. Others may come and go, as on
-// Kubernetes.
+// Kubernetes, and are missed only if they have ended without a shutdown.
 //
 // Thread-safety: pure functions.
 #ifndef WHALE_CONTROL_CORE_STATUS_LISTED_GATEWAYS_H_
@@ -21,7 +21,9 @@ void FindSilentGateways(const std::vector<const proto::GatewayReport*>& reports,
 // "the gateway at host2:6379". REQUIRES: one is silent.
 std::string SilentGatewaysText(const proto::ListedGateways& listed);
 
-// Adds `listed_gateways`, and its warning. REQUIRES: the status has `gateways`.
+// Adds `listed_gateways`, and warns of those that are silent. Leaves only the
+// others in `lost_gateways`, and warns of them too. REQUIRES: the status has
+// `gateways`.
 void AddListedGateways(const std::vector<std::string>& addresses,
                        proto::ClusterStatus* status);
 

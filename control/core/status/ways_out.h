@@ -12,7 +12,8 @@
 
 namespace whale::control {
 
-// For shards that cannot continue, and for servers that stay away.
+// For shards that cannot continue, and for servers that stay away. Also adds
+// `stuck_shards`.
 void AddWaysOut(const ClusterView& cluster,
                 const std::vector<ShardMachine>& shards,
                 proto::ClusterStatus* status);

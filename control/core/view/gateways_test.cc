@@ -36,6 +36,25 @@ TEST(GatewaysTest, GatewayIsShownUntilItLeavesOrIsSilent) {
   EXPECT_EQ(StatusAt(gateways, Gateways::kMaxSilenceNs).gateways_size(), 0);
 }
 
+TEST(GatewaysTest, LostGatewayStaysUntilALaterOneTakesItsPlace) {
+  constexpr int64_t kLaterNs = 2 * Gateways::kMaxSilenceNs;
+  Gateways gateways;
+  gateways.OnReport(ReportOf(1, "a"), 0);
+  gateways.OnReport(ReportOf(2, "b"), 0);
+  EXPECT_EQ(StatusAt(gateways, Gateways::kMaxLostNs).lost_gateways_size(), 0);
+  proto::GatewayReport older = ReportOf(3, "c");
+  older.set_uptime_us(kLaterNs / 1000 + 1);
+  gateways.OnReport(older, kLaterNs);
+  EXPECT_EQ(StatusAt(gateways, kLaterNs).lost_gateways_size(), 2);
+  gateways.OnReport(ReportOf(4, "a"), kLaterNs);
+  const proto::ClusterStatus status = StatusAt(gateways, kLaterNs);
+  ASSERT_EQ(status.lost_gateways_size(), 1);
+  EXPECT_EQ(status.lost_gateways(0).report().host(), "b");
+  gateways.OnReport(ReportOf(5, "d"), kLaterNs);
+  EXPECT_EQ(StatusAt(gateways, kLaterNs).lost_gateways_size(), 0);
+  EXPECT_EQ(StatusAt(gateways, kLaterNs).gateways_size(), 3);
+}
+
 TEST(GatewaysTest, NamesAreBounded) {
   Gateways gateways;
   proto::GatewayReport report = ReportOf(1);

@@ -16,8 +16,9 @@ const STATES = {
   adopted: 'changing',
 };
 
-function progressOf(move) {
-  if (move.waits_for) return 'copies the log when it returns';
+function progressOf(move, is_alive) {
+  if (!is_alive) return 'copies the log when it returns';
+  if (move.waits_for) return `waits: ${move.waits_for}`;
   const left = (move.total_bytes - move.copied_bytes) / move.bytes_per_second;
   return `${bytes(move.copied_bytes)} of ${bytes(move.total_bytes)} copied${
       Number.isFinite(left) ? `, ${roughly(left)} left` : ''}`;
@@ -42,7 +43,7 @@ function stationsOf(shard, status, alive) {
       role: alive.has(move.server) ? 'joining' : 'unreachable',
       trouble: '',
       copied: move.total_bytes > 0 ? move.copied_bytes / move.total_bytes : 0,
-      progress: progressOf(move),
+      progress: progressOf(move, alive.has(move.server)),
     });
   }
   return stations;
@@ -73,7 +74,8 @@ function createStation() {
     card.classList.toggle('troubled', station.trouble !== '');
     card.classList.toggle('copies', copies);
     node.classList.toggle('away', away);
-    gauge.set(station.copied ?? 1);
+    gauge.node.hidden = !copies || away;
+    gauge.set(station.copied ?? 0);
     setText(where, copies ? station.progress :
                 station.durable === undefined ? 'log position unknown' :
                 `log at byte ${exact(station.durable)}\n${ago(station.report_age_us)}`);
@@ -89,9 +91,10 @@ function createChain() {
   const stations = element('ol', {class: 'stations'});
   const node = element('li', {class: 'chain'},
                        element('div', {class: 'label'}, name, note), stations);
-  const update = ({shard, stations: list, growth}) => {
+  const update = ({shard, stations: list, growth, stuck, chosen}) => {
+    node.classList.toggle('chosen', chosen);
     setText(name, `Shard ${shard.shard}`);
-    setText(note, !shard.active ? 'pauses' :
+    setText(note, !shard.active ? (stuck ? 'waits' : 'pauses') :
                 growth === undefined ? 'measuring' :
                 growth > 0 ? `writes ${bytes(growth)}/s` : 'no writes');
     node.classList.toggle('paused', !shard.active);
@@ -117,7 +120,7 @@ function createTile(choose) {
       update: (station) => {
         setAttribute(member, 'data-server', String(station.server));
         setAttribute(member, 'class', `${station.role}${
-            station.trouble ? ' away' : ''}`);
+            station.trouble || station.role === 'unreachable' ? ' away' : ''}`);
         setText(member, String(station.server));
       },
     };
@@ -154,6 +157,7 @@ export class Chains {
         shard,
         stations,
         growth: rates.logGrowth(shard.shard),
+        stuck: status.stuck_shards.includes(shard.shard),
         chosen: shard.shard === this.#chosen,
         troubled: !shard.active ||
             stations.some((s) => s.trouble !== '' || s.progress !== undefined),
@@ -169,6 +173,7 @@ export class Chains {
              () => createTile((shard) => {
                this.#chosen = shard;
                this.#redraw();
+               this.chains.querySelector('.chosen').scrollIntoView({block: 'nearest'});
              }));
   }
 }

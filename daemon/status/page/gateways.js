@@ -29,8 +29,10 @@ function createGateway() {
     node.classList.toggle('away', silent || unready);
     setText(name, gateway.address);
     setText(state, silent ? 'silent' : unready ? 'not ready' : 'alive');
-    setText(host, `on ${gateway.host}, up ${roughly(gateway.uptime_us / 1e6)}`);
-    setText(load, plural(gateway.clients, 'client') +
+    setText(host, `on ${gateway.host}, ${
+        silent ? `last heard ${roughly(gateway.report_age_us / 1e6)} ago` :
+                 `up ${roughly(gateway.uptime_us / 1e6)}`}`);
+    setText(load, silent ? '' : plural(gateway.clients, 'client') +
                 (rate === undefined ? '' : `, ${count(rate)} commands/s`));
     setText(refused,
             `Refused ${exact(gateway.refused_commands)} of ${
@@ -54,7 +56,8 @@ function createSilent({address}) {
 export function showGateways(list, status, rates) {
   const items = [
     ...status.listed_gateways.silent.map((address) => ({address})),
-    ...status.gateways.map((gateway) => ({gateway, rate: rates.commands(gateway.id)})),
+    ...[...status.lost_gateways, ...status.gateways].map(
+        (gateway) => ({gateway, rate: rates.commands(gateway.id)})),
   ];
   showList(list, items, (item) => item.address ?? item.gateway.id,
            (item) => item.gateway ? createGateway() : createSilent(item));

@@ -1,15 +1,15 @@
 // Asks the coordinator once a second, and shows what it says.
 
 import {Chains} from './chains.js';
-import {byId, element, setProse, setText, showList} from './dom.js';
+import {byId, element, setAttribute, setProse, setText, showList} from './dom.js';
 import {showCoordinators} from './coordinators.js';
 import {showGateways} from './gateways.js';
 import {showNumbers} from './numbers.js';
 import {Rates} from './rates.js';
 import {lightServers, showServers} from './servers.js';
 import {showChanges, showWatermarks} from './tables.js';
-import {bytes, capitalized, roughly} from './units.js';
-import {explain} from './verdict.js';
+import {bytes, capitalized, named, roughly} from './units.js';
+import {explain, explainAbsence} from './verdict.js';
 
 const INTERVAL_MS = 1000;
 const TIMEOUT_MS = 3000;
@@ -18,17 +18,24 @@ const OLD_MS = 3500;
 
 const MARKS = {good: '✓', note: '↻', wait: '…', warn: '!', bad: '✕'};
 
-const rates = new Rates();
+let rates = new Rates();
 const chains = new Chains(byId('chains'), byId('tiles'));
-let heard_at;  // when the last status came; undefined: never
+let cluster_uuid;
+// When the last reply came; undefined: never. Unlike performance.now(), this
+// clock runs while the computer sleeps.
+let heard_at;
+let trouble;  // why the last request has failed; undefined: it has not
 
-function showVerdict({level, title, line = '', text, cure}, warnings = []) {
+function showVerdict({level, title, line = '', text, cure = '', link, warnings = []}) {
   byId('verdict').className = level;
   setText(byId('verdict-mark'), MARKS[level]);
   setText(byId('verdict-title'), title);
   setText(byId('verdict-line'), line);
   setProse(byId('verdict-text'), text);
   setProse(byId('verdict-cure'), cure);
+  byId('verdict-link').hidden = link === undefined;
+  setAttribute(byId('verdict-link'), 'href', link ?? '');
+  setText(byId('verdict-link'), link ?? '');
   showList(byId('warnings'), warnings, (_, i) => i,
            () => {
              const node = element('li', {});
@@ -60,17 +67,16 @@ function showBackup(backup) {
 }
 
 function show(status) {
-  const now_ms = performance.now();
-  heard_at = now_ms;
-  document.body.classList.remove('old');
-  rates.add(status, now_ms);
-  showVerdict(explain(status), status.warnings);
-  setText(byId('live'), 'live');
+  // Another cluster has taken the port.
+  if (status.cluster_uuid !== cluster_uuid) rates = new Rates();
+  cluster_uuid = status.cluster_uuid;
+  rates.add(status, performance.now());
+  showVerdict(explain(status));
   setText(byId('cluster'), status.cluster_uuid === '' ?
               status.coordinator :
               `cluster ${status.cluster_uuid.slice(0, 8)} · ${
                   status.coordinator}`);
-  byId('picture').hidden = status.servers.length === 0;
+  byId('picture').hidden = status.servers.length + status.unheard_servers.length === 0;
   const formed = status.shards.length > 0;
   for (const id of ['numbers', 'shards']) byId(id).hidden = !formed;
   byId('history').hidden = status.changes.length === 0;
@@ -84,69 +90,70 @@ function show(status) {
   showCapacity(status.capacity);
   showBackup(status.backup);
   showServers(byId('servers'), status, rates);
+  setText(byId('stoppable'), !formed ? '' : status.stoppable_servers.length === 0 ?
+              'No server may be stopped now: a shard would stop with it.' :
+              `The shards can spare ${named('server', status.stoppable_servers)} now${
+                  status.stoppable_servers.length === 1 ? '' : ', one at a time'}.`);
   showCoordinators(byId('host-loss'), byId('coordinators'), status);
   showGateways(byId('gateways'), status, rates);
   byId('redis').hidden = byId('gateways').childElementCount === 0;
 }
 
-// A coordinator that does not lead knows only who does.
-function showStandby({error, leader, leader_page}) {
-  byId('picture').hidden = true;
-  setText(byId('live'), 'live');
-  const known = leader !== '';
-  showVerdict({
-    level: known ? 'note' : 'wait',
-    title: known ? 'This coordinator stands by' : 'No coordinator leads',
-    text: known ? `The coordinator at ${leader} leads, and shows the cluster: ` :
-                  error,
-    cure: '',
-  });
-  if (/^http:/.test(leader_page)) {
-    byId('verdict-cure').prose = undefined;
-    byId('verdict-cure').replaceChildren(
-        element('a', {href: leader_page}, leader_page));
-  }
-}
-
-function showLost() {
-  const silent_ms = performance.now() - (heard_at ?? 0);
-  if (heard_at !== undefined && silent_ms < OLD_MS) return;
+// Marks a picture that is old, whether or not a request has failed yet. A hidden
+// tab makes no requests, and one to a coordinator that hangs fails late.
+function showAge() {
+  const silent_ms = Date.now() - heard_at;
+  const is_old = heard_at === undefined ? trouble !== undefined : silent_ms >= OLD_MS;
+  if (!is_old || document.hidden) return;
   document.body.classList.add('old');
+  const age = byId('picture').hidden ? '' :
+      `What you see below is ${roughly(silent_ms / 1000)} old.`;
+  if (trouble === undefined) {
+    setText(byId('live'), 'connecting');
+    showVerdict({level: 'wait', title: 'Asking the coordinator', text: age});
+    return;
+  }
   setText(byId('live'), 'not connected');
   showVerdict({
     level: 'bad',
     title: 'No connection to the coordinator',
-    text: heard_at === undefined ? '' :
-        `What you see below is ${roughly(silent_ms / 1000)} old.`,
+    text: `${trouble} ${age}`,
     cure: 'Servers continue without a coordinator while nothing else fails. ' +
         'Check that its process runs. This page connects again by itself.',
   });
 }
 
-// Undefined if the coordinator gives no answer.
+// Returns {status} or {absence}, or else {failure}.
 async function ask() {
+  let reply;
   try {
-    const answer = await fetch(
-        'status.json', {signal: AbortSignal.timeout(TIMEOUT_MS)});
-    return {leads: answer.ok, json: await answer.json()};
+    reply = await fetch('status.json', {signal: AbortSignal.timeout(TIMEOUT_MS)});
   } catch {
-    return undefined;
+    return {failure: ''};
   }
+  const json = await reply.json().catch(() => undefined);
+  if (reply.ok && json?.verdict) return {status: json};
+  const absence = explainAbsence(json);
+  return absence ? {absence} :
+                   {failure: `The reply (HTTP ${reply.status}) is not a coordinator's.`};
 }
 
 async function turn() {
-  const answer = await ask();
-  if (answer === undefined) {
-    showLost();
-  } else if (answer.leads) {
-    show(answer.json);
-  } else {
-    showStandby(answer.json);
-  }
+  const {status, absence, failure} = await ask();
+  trouble = failure;
+  if (failure !== undefined) return showAge();
+  heard_at = Date.now();
+  document.body.classList.remove('old');
+  setText(byId('live'), 'live');
+  if (status) return show(status);
+  byId('picture').hidden = true;
+  showVerdict(absence);
 }
 
 async function run() {
   lightServers(document.body);
+  document.addEventListener('visibilitychange', showAge);
+  setInterval(showAge, INTERVAL_MS / 2);
   while (true) {
     if (!document.hidden) await turn();
     await new Promise((resolve) => setTimeout(resolve, INTERVAL_MS));

@@ -6,7 +6,7 @@ import {bytes, count, duration, percent, plural} from './units.js';
 const MANY = 12;  // more servers are shown smaller
 
 function speedOf(server, rates) {
-  if (!server.alive) return 'no operations';
+  if (!server.alive) return 'no reports';
   const writes = rates.writes(server.server);
   if (writes === undefined) return 'measuring';
   return `${count(writes)} writes/s, ${
@@ -42,10 +42,13 @@ function createServer() {
     setText(speed, speedOf(server, rates));
     setText(times, timesOf(server));
     // The gauge has the measure by which puts are refused.
-    const full = Math.max(0, ...replicas.map((r) => r.live_ratio ?? 0));
+    const ratios = replicas.flatMap((r) => r.live_ratio ?? []);
+    const full = Math.max(0, ...ratios);
+    gauge.node.hidden = ratios.length === 0;
     gauge.set(Math.min(full, 1));
-    setText(data, replicas.length === 0 ?
-                'no replicas' : `Fullest replica: ${percent(full)} live data`);
+    setText(data, replicas.length === 0 ? 'no replicas' :
+                ratios.length === 0     ? 'Fullest replica: unknown' :
+                                          `Fullest replica: ${percent(full)} live data`);
     const total = server.pool_segments ?? 0;
     const given = total - (server.free_segments ?? 0);
     setText(memory, total > 0 ?
@@ -59,8 +62,11 @@ function createServer() {
 export function showServers(list, status, rates) {
   const holding = (server) => status.shards.filter(
       (shard) => shard.replicas.some((r) => r.server === server));
-  list.classList.toggle('many', status.servers.length > MANY);
-  showList(list, status.servers.map((server) => {
+  const servers =
+      [...status.servers, ...status.unheard_servers.map((server) => ({server, alive: false}))]
+          .sort((a, b) => a.server - b.server);
+  list.classList.toggle('many', servers.length > MANY);
+  showList(list, servers.map((server) => {
     const shards = holding(server.server);
     return {
       server,

@@ -37,13 +37,14 @@ function createRow() {
   return {
     node: element('tr', {}, ...cells),
     update: ({shard, replica}) => {
-      const position = (value) => value === undefined ? '–' : exact(value);
+      const known = (value, text) => value === undefined ? '–' : text(value);
+      const position = (value) => known(value, exact);
       const texts = [
         shard, replica.server, replica.role, position(replica.announced),
         position(replica.committed), position(replica.durable),
-        position(replica.applied), bytes(replica.lag_bytes ?? 0),
-        position(replica.live_keys), percent(replica.live_ratio ?? 0),
-        replica.report_age_us === undefined ? '–' : ago(replica.report_age_us),
+        position(replica.applied), known(replica.lag_bytes, bytes),
+        position(replica.live_keys), known(replica.live_ratio, percent),
+        known(replica.report_age_us, ago),
       ];
       texts.forEach((text, i) => setText(cells[i], String(text)));
     },

@@ -32,6 +32,8 @@ function splitting({split}) {
 }
 
 function forming(status) {
+  // A cluster of an old version has its data, and waits for its servers to be raised.
+  if (status.cluster_uuid !== '') return {title: 'The cluster does not serve yet', text: ''};
   const come = status.servers.filter((s) => s.alive).map((s) => s.server);
   return {
     title: 'The cluster is forming',
@@ -47,15 +49,18 @@ function areAway(servers) {
       servers.length === 1 ? 'is' : 'are'} unreachable`;
 }
 
-function paused(status, {servers: gone}) {
+function paused(status, {servers: gone, advice}) {
   const shards = status.shards.filter((s) => !s.active);
-  const pause = shards.length === 1 ? `shard ${shards[0].shard} pauses` :
-      shards.length === status.shards.length ?
-                                      'all shards pause' :
-                                      `${shards.length} shards pause`;
+  const verb = advice ? 'wait' : 'pause';
+  const pause = shards.length === 1 ? `shard ${shards[0].shard} ${verb}s` :
+      `${shards.length === status.shards.length ? 'all' : shards.length} shards ${verb}`;
+  const title = gone.length > 0 ? `${areAway(gone)}, ${pause}` : capitalized(pause);
+  if (advice) {
+    return {title, text: 'Requests fail until you act.', cure: advice};
+  }
   const lease = roughly(Math.max(...shards.map((s) => s.policy.lease_us)) / 1e6);
   return {
-    title: gone.length > 0 ? `${areAway(gone)}, ${pause}` : capitalized(pause),
+    title,
     text: 'Clients wait, and try again by themselves.',
     cure: `After a failure, shards continue by themselves within about ${
         lease}. If they do not, the reason below says what they need.`,
@@ -101,7 +106,7 @@ function away(status, {servers: gone}) {
     text: (fewer ? 'All keys are served, from fewer copies.' :
                    'All keys are served, and every shard has all its copies.') +
         evidenceAgainst(status, gone[0]),
-    cure: 'Nothing to do if the process restarts by itself. If its machine is ' +
+    cure: 'Start its process, unless that restarts by itself. If its machine is ' +
         'lost, follow "Replace a lost host" in recovery.md, which keeps the id.',
   };
 }
@@ -130,15 +135,26 @@ function incomplete(status) {
   };
 }
 
-function full(status, {cause, shards: [shard]}) {
-  const {server, live_ratio} = status.shards[shard].replicas.reduce(
-      (a, b) => (b.live_ratio ?? 0) > (a.live_ratio ?? 0) ? b : a);
+function full(status, {cause, shards, advice}) {
+  const {shard, server, live_ratio} =
+      shards.flatMap((shard) => status.shards[shard].replicas.map((r) => ({shard, ...r})))
+          .reduce((a, b) => (b.live_ratio ?? 0) > (a.live_ratio ?? 0) ? b : a);
   return {
-    title: `Shard ${shard} is ${cause === 'pool_full' ? '' : 'nearly '}full`,
-    text: `Live data fills ${percent(live_ratio)} of its part of server ${
+    title: `${capitalized(named('shard', shards))} ${shards.length === 1 ? 'is' : 'are'} ${
+        cause === 'pool_full' ? '' : 'nearly '}full`,
+    text: `Shard ${shard} fills ${percent(live_ratio)} of its part of server ${
         server}. Puts that would pass 92 % are refused; reads and deletes work.`,
-    cure: `Delete keys, or restart server ${server} with a larger ` +
-        '`--pool-bytes`. See "Capacity" for other ways.',
+    cure: advice,
+  };
+}
+
+function awayAndFull(status, {servers, shards, advice}) {
+  return {
+    title: `${areAway(servers)}, and ${named('shard', shards)} ${
+        shards.length === 1 ? 'is' : 'are'} full`,
+    text: 'All keys are served, from fewer copies. Puts that need space are refused.' +
+        evidenceAgainst(status, servers[0]),
+    cure: advice,
   };
 }
 
@@ -167,12 +183,24 @@ function titled(title, cure = '') {
   return () => ({title, text: '', cure});
 }
 
-function noticed({slow_replicas}) {
-  if (slow_replicas.length === 0) return titled('All shards serve')();
+// The gravest of the warnings that leave the cluster healthy.
+function noticed({slow_replicas, lost_gateways, listed_gateways, backup, warnings}) {
+  const silent = [...lost_gateways.map((g) => g.address), ...listed_gateways?.silent ?? []];
+  if (silent.length > 0) {
+    return {
+      title: silent.length === 1 ? `The Redis gateway ${silent[0]} is silent` :
+                                   `${silent.length} Redis gateways are silent`,
+      text: 'All shards serve, but Redis clients need a running gateway.',
+      cure: '',
+    };
+  }
+  if (slow_replicas.length === 0) {
+    return titled(backup?.overdue ? 'A backup is overdue' :
+                      `All shards serve, with ${plural(warnings.length, 'warning')}`)();
+  }
   const delaying = slow_replicas.filter((slow) => slow.delays_writes !== false);
   if (delaying.length === 0) {
     return {
-      level: 'warn',
       title: `The disk of server ${slow_replicas[0].server} is slow`,
       text: 'Writes do not wait for it. All keys are served.',
       cure: '',
@@ -181,7 +209,6 @@ function noticed({slow_replicas}) {
   const {server, cause, shards} =
       delaying.reduce((a, b) => b.time_us > a.time_us ? b : a);
   return {
-    level: 'warn',
     title: `Writes wait for the ${cause === 'cpu' ? 'CPU' : cause} of server ${server}`,
     text: `It slows ${plural(shards.length, 'shard')}. All keys are served.`,
     cure: '',
@@ -193,6 +220,7 @@ const BY_CAUSE = {
   shards_stopped: paused,
   values_missing: missing,
   pool_full: full,
+  server_unreachable_and_pool_full: awayAndFull,
   disk_hung: sick,
   writes_stalled: titled('Writes are stalled'),
   clients_refused: titled('New clients are refused',
@@ -211,18 +239,67 @@ const BY_CAUSE = {
   none: well,
 };
 
-const STYLES = {healthy: 'good', degraded: 'warn', unavailable: 'bad'};
-// These are steps of normal work.
-const PASSING =
-    {forming: 'wait', splitting: 'wait', catching_up: 'note', server_recovered: 'note'};
+// All other causes need attention. These are steps of normal work.
+const CALM = {
+  none: 'good',
+  forming: 'wait',
+  splitting: 'wait',
+  catching_up: 'note',
+  server_recovered: 'note',
+};
 
-// Returns {level, title, line, text, cure}; `level` is the style.
+// Returns {level, title, line, text, cure, warnings}; `level` is the style.
 export function explain(status) {
-  const {level, cause, summary} = status.verdict;
+  const {level, cause, summary, advice} = status.verdict;
   const words = BY_CAUSE[cause] ?? titled(capitalized(level));
   return {
-    level: PASSING[cause] ?? STYLES[level],
+    level: CALM[cause] ?? (level === 'unavailable' ? 'bad' : 'warn'),
     line: `${level}: ${summary}`,
+    // The words above repeat a warning that ends in the verdict's advice.
+    warnings: status.warnings.filter((warning) => !advice || !warning.endsWith(advice)),
     ...words(status, status.verdict),
   };
+}
+
+const SERVERS_CONTINUE = 'Servers and connected clients continue while nothing else fails. ' +
+    'New clients cannot connect.';
+
+const BY_STATE = {
+  awaits_reports: () => ({
+    level: 'wait',
+    title: 'Waiting for reports',
+    text: 'This coordinator has just begun to lead, and has not heard from all servers yet.',
+  }),
+  election: () => ({
+    level: 'wait',
+    title: 'A coordinator is taking over',
+    text: 'This normally takes a few seconds.',
+  }),
+  stands_by: ({leader, leader_page}) => ({
+    level: 'note',
+    title: 'This coordinator stands by',
+    text: `The coordinator at ${leader} leads, and shows the cluster.`,
+    link: /^http:/.test(leader_page) ? leader_page : undefined,
+  }),
+  store_fails: ({error}) => ({
+    level: 'bad',
+    title: 'This coordinator cannot use its configuration store',
+    text: `No coordinator can lead without the store. ${SERVERS_CONTINUE}`,
+    cure: 'Start the members of etcd that are down, or repair the access to the store. ' +
+        'A coordinator then leads again by itself.',
+    warnings: [error],
+  }),
+  hangs: ({error}) => ({
+    level: 'bad',
+    title: 'The coordinator hangs',
+    text: SERVERS_CONTINUE,
+    cure: 'If this lasts, restart the coordinator.',
+    warnings: [error],
+  }),
+};
+
+// The same for the reply of a coordinator that has no status. Undefined if the
+// reply is something else, such as the error of a proxy.
+export function explainAbsence(reply) {
+  return Object.hasOwn(BY_STATE, reply?.state) ? BY_STATE[reply.state](reply) : undefined;
 }

@@ -1,0 +1,236 @@
+#!/usr/bin/python3 -B
+"""The status and its page show what is unknown as unknown, put the gravest fact first, and
+give no advice that deletes data or stops a shard.
+
+  page_replies_test.py WHALE
+"""
+import re
+import shlex
+import socket
+import sys
+import time
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.case import PORT, WHALE, TestCase  # noqa: E402
+from support.cluster import COORDINATOR, SERVERS, run, wait_for  # noqa: E402
+from support.disks import Disk  # noqa: E402
+from support.page import Page  # noqa: E402
+from support.peers import Etcd  # noqa: E402
+
+GRACE_US = 2_000_000  # in which servers report to a new leader
+KEYS = 300
+
+
+class PageCase(TestCase):
+    def start(self, cluster, servers=SERVERS):
+        self.cluster = cluster
+        cluster.start(COORDINATOR)
+        flags = cluster.server_flags
+        for server in servers:  # a shared zone is a warning
+            cluster.server_flags = [*flags, "--zone", f"zone-{server}"]
+            cluster.start(server)
+        cluster.server_flags = flags
+        cluster.wait_until_served_by(*servers)
+        self.page = Page(self.directory, cluster.http_port(COORDINATOR))
+        return cluster
+
+
+class PageRepliesTest(PageCase):
+    in_memory = True
+
+    def load(self):
+        self.cluster.tool("bench", "ycsb", "--phase", "load", "--records", KEYS)
+        self.wait_for_keys(KEYS)
+
+    def fill(self):
+        self.cluster.tool("bench", "ycsb", "--phase", "load", "--value-bytes", 500_000,
+                          "--records", 150, code=None)
+
+    def wait_for_keys(self, count):
+        wait_for(f"{count} keys", lambda: self.page.reply().get("live_keys") == count)
+
+    def text(self):
+        return self.cluster.tool("status").stdout.decode()
+
+    def follow_advice(self):
+        """Runs each complete `whale admin` command of the status. Returns them."""
+        commands = {command for command in re.findall(r"`whale (admin [^`]+)`", self.text())
+                    if not command.endswith(" BY")}
+        for command in commands:
+            self.cluster.tool(*shlex.split(command))
+        return commands
+
+    def test_restart_of_the_coordinator_shows_no_outage(self):
+        cluster = self.start(self.new_cluster(shards=3))
+        self.load()
+        cluster.spawn("load", "bench", "ycsb", "--workload", "a", "--phase", "run", "--records",
+                      KEYS, "--operations", 10 ** 9, "--rate", 100, "--quiet")
+        replies = []
+
+        def has_waited_in_a_restart():
+            cluster.kill(COORDINATOR)
+            cluster.start(COORDINATOR)
+
+            def is_healthy():
+                replies.append(self.page.reply())
+                return replies[-1].get("verdict", {}).get("level") == "healthy"
+            wait_for("a healthy cluster", is_healthy)
+            return any(reply.get("state") == "awaits_reports" for reply in replies)
+        wait_for("a reply before the reports", has_waited_in_a_restart)
+
+        for reply, view in zip(replies, self.page.views(*replies)):
+            if reply.get("state") == "awaits_reports":
+                self.assertEqual((view["level"], view["title"]), ("wait", "Waiting for reports"))
+            elif reply.get("unheard_servers"):  # on a busy machine
+                self.assertGreaterEqual(min(s["age_us"] for s in reply["suspicions"]), GRACE_US)
+                self.assertEqual(reply["verdict"]["cause"], "shards_stopped")
+                self.assertIsNone(view["numbers"]["Keys"])
+            elif "verdict" in reply:
+                self.assertEqual((reply["verdict"]["level"], view["numbers"]["Keys"]),
+                                 ("healthy", KEYS))
+        self.assertEqual(self.page.view_with("none")["title"], "All is well")
+
+    def test_restart_without_a_server(self):
+        cluster = self.new_cluster(shards=3)
+        cluster.lease = "2s"
+        self.start(cluster)
+        self.load()
+        cluster.kill(COORDINATOR, *SERVERS)
+        cluster.start(COORDINATOR, 1)
+        wait_for("server 1", lambda: self.page.reply().get("unheard_servers") == [2, 3])
+        view = self.page.view_with("shards_stopped")
+        self.assertEqual(view["title"], "Servers 2 and 3 are unreachable, all shards wait")
+        self.assertIsNone(view["numbers"]["Keys"])
+        cluster.start(2)
+        cluster.wait_until_served_by(1, 2)
+        self.wait_for_keys(KEYS)
+        reply = self.page.reply()
+        self.assertEqual(reply["unheard_servers"], [3])
+        self.assertEqual({change["reason"] for change in reply["changes"]
+                          if change["excluded"] == [3]}, {"server 3 has not registered yet"})
+        self.assertRegex(self.text(), r"\n3 +gone ")
+        self.assertIn('whale_coordinator_servers{state="away"} 1', cluster.metrics(COORDINATOR))
+
+    def test_two_dead_servers(self):
+        cluster = self.start(self.new_cluster(shards=3))
+        self.load()
+        cluster.kill(2, 3)
+        wait_for("both", lambda: self.page.reply()["verdict"]["servers"] == [2, 3])
+        view = self.page.view_with("shards_stopped")
+        self.assertEqual((view["level"], view["title"]),
+                         ("bad", "Servers 2 and 3 are unreachable, all shards wait"))
+        self.assertRegex(view["cure"], "^Start servers 2, 3 with their pools, and stop no other")
+        self.assertIsNone(view["numbers"]["Keys"])
+        self.assertEqual(self.text().splitlines()[1], "advice: " + view["cure"])
+        self.assertIn("may be stopped now: no server\n", self.text())
+        self.assertNotIn("goes on when", self.text())
+
+        wait_for("a way out", lambda: "set-policy --min-replicas 1" in self.text())
+        self.follow_advice()
+        cluster.wait_until_served_by(1)
+        self.assertEqual(len(cluster.tool("list").stdout.splitlines()), KEYS)
+
+    def test_full_pool_and_then_a_dead_server(self):
+        cluster = self.start(self.new_cluster(shards=1))
+        self.fill()
+        keys = cluster.tool("list").stdout
+        self.wait_for_keys(len(keys.splitlines()))
+        view = self.page.view_with("pool_full")
+        self.assertEqual((view["level"], view["title"]), ("warn", "Shard 0 is full"))
+        self.assertIn("restart servers 1, 2, 3 with a larger --pool-bytes", view["cure"])
+        self.assertEqual(self.text().count("of its part of the pool"), 1)
+        self.assertIn("may be stopped now: any one of servers 1, 2, 3\n", self.text())
+        self.assertEqual(self.follow_advice(), {"admin add-server 4 --dry-run"})
+
+        cluster.kill(1)
+        cluster.wait_until_served_by(2, 3)
+        view = self.page.view_with("server_unreachable_and_pool_full")
+        self.assertEqual(view["title"], "Server 1 is unreachable, and shard 0 is full")
+        self.assertEqual(view["cure"], "Start server 1 with its pool, and stop no other server.")
+        self.assertEqual(view["numbers"]["Keys"], len(keys.splitlines()))
+        self.assertGreater(view["numbers"]["Fullest replica"], 0.8)
+        self.assertIn("server 1 is unreachable", view["warnings"][0])
+        self.assertRegex(self.text(), "^degraded: every shard serves, but server 1 is unreachable")
+        self.assertIn("may be stopped now: no server\n", self.text())
+        self.assertNotIn("restart", self.text() + str(view))
+        self.assertEqual(self.follow_advice(), {"admin add-server 4 --dry-run"})
+        self.assertEqual(cluster.tool("list").stdout, keys)
+        self.assertFalse(cluster.status()["shards"][0]["policy"]["evicts"])
+
+    def test_standby_and_lost_etcd(self):
+        etcd = self.enterContext(Etcd(self.directory, PORT + 2))
+        cluster = self.new_cluster(shards=1)
+        cluster.store = etcd.store
+        self.start(cluster)
+        self.children.launch("standby", WHALE, "coordinator", "--port", PORT + 4, "--store",
+                             etcd.store, "--http-port", PORT + 5, "--shards", 1)
+        standby = Page(self.directory, PORT + 5)
+        self.assertIn(f"{cluster.address} leads", standby.view_with("stands_by")["text"])
+
+        etcd.members[0].kill()
+        for page in self.page, standby:
+            view = page.view_with("store_fails")
+            self.assertEqual((view["level"], view["title"]),
+                             ("bad", "This coordinator cannot use its configuration store"))
+            self.assertIn("New clients cannot connect", view["text"])
+            self.assertIn("Start the members of etcd", view["cure"])
+        wait_for("the remedy", lambda: b"start the members of etcd" in run(
+            WHALE, "status", "--cluster", cluster.address, "--timeout", "1s", code=2).stderr)
+        self.assertEqual(self.page.views({"error": "bad gateway"}, None), [{}, {}])
+
+    def test_gateway(self):
+        cluster = self.start(self.new_cluster(shards=3))
+        gateway = cluster.start_gateway(PORT + 1, "--max-clients", 1)
+
+        def has_written():  # the probe of the port may still count as the one client
+            client = self.enterContext(socket.create_connection(("127.0.0.1", PORT + 1)))
+            try:
+                client.sendall(b"SET a 1\r\nSELECT 1\r\nSET a 1\r\nSET b 1\r\n")
+                return client.makefile("rb").read(20) == b"+OK\r\n" * 4
+            except ConnectionError:
+                return False
+        wait_for("the writes", has_written)
+        self.wait_for_keys(3)
+        view = self.page.view_with("clients_refused")
+        self.assertEqual((view["title"], view["numbers"]["Keys"]), ("New clients are refused", 3))
+
+        gateway.kill()
+        wait_for("the lost gateway", lambda: self.page.reply()["lost_gateways"])
+        view = self.page.view_with("warnings")
+        self.assertEqual((view["level"], view["title"]),
+                         ("warn", f"The Redis gateway 127.0.0.1:{PORT + 1} is silent"))
+        cluster.start_gateway(PORT + 1)
+        self.assertEqual(self.page.view_with("none")["level"], "good")
+
+    def test_overdue_backup(self):
+        record = self.directory / "record"
+        record.write_text(f"{int(time.time()) - 9 * 3600}\n")
+        cluster = self.new_cluster(shards=1)
+        cluster.coordinator_flags += ["--backup-record", str(record)]
+        self.start(cluster)
+        view = self.page.view_with("warnings")
+        self.assertEqual((view["level"], view["title"]), ("warn", "A backup is overdue"))
+
+
+class DiskRepliesTest(PageCase):
+    def test_slow_and_hung_disk(self):
+        cluster = self.new_cluster(shards=1)
+        cluster.domain = "disk"
+        cluster.coordinator_flags += ["--failover", "lease"]
+        cluster.disks = {server: Disk() for server in SERVERS}
+        self.start(cluster)
+        cluster.spawn("load", "bench", "ycsb", "--workload", "w", "--records", 10,
+                      "--operations", 10 ** 9, "--rate", 20, "--quiet")
+        cluster.disks[3].state.sync_us = 150_000
+        wait_for("the slow disk", lambda: self.page.view_with("warnings")["title"]
+                 == "Writes wait for the disk of server 3")
+        cluster.disks[3].stall()
+        view = self.page.view_with("disk_hung")
+        self.assertEqual((view["level"], view["title"]), ("warn", "The disk of server 3 hangs"))
+        self.assertNotIn(1, self.page.reply()["stoppable_servers"])
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

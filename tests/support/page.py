@@ -1,0 +1,59 @@
+"""Feeds a coordinator's replies to the modules of its status page, without a browser.
+
+Needs Node.js. tests/process/page_test.sh checks in Chromium what is then drawn.
+"""
+import contextlib
+import http.client
+import json
+from pathlib import Path
+from typing import Any
+
+from support.processes import DEADLINE_SECONDS, http_get, run, wait_for
+
+MODULES = ("dom", "numbers", "rates", "units", "verdict")
+SCRIPT = """
+import {readFileSync} from 'node:fs';
+import {numbersOf} from './numbers.js';
+import {Rates} from './rates.js';
+import {explain, explainAbsence} from './verdict.js';
+console.log(JSON.stringify(JSON.parse(readFileSync(0, 'utf8')).map((reply) => !reply?.verdict ?
+    explainAbsence(reply) ?? {} : {
+      ...explain(reply),
+      numbers: reply.shards.length === 0 ? {} : Object.fromEntries(
+          numbersOf(reply, new Rates()).map(({label, amount}) => [label, amount ?? null])),
+    })));
+"""
+
+
+class Page:
+    """Takes the modules from the coordinator with this HTTP port, once that runs."""
+
+    def __init__(self, directory: Path, port: int) -> None:
+        self._port = port
+        self._directory = directory / f"page-{port}"
+        self._directory.mkdir(exist_ok=True)
+        wait_for("the page", self.reply)
+        for name in MODULES:
+            (self._directory / f"{name}.js").write_text(http_get(port, f"/{name}.js"))
+        (self._directory / "package.json").write_text('{"type": "module"}')
+        (self._directory / "show.js").write_text(SCRIPT)
+
+    def reply(self) -> Any:
+        """The body of /status.json, also with an error. Empty if nobody replies."""
+        connection = http.client.HTTPConnection("127.0.0.1", self._port, DEADLINE_SECONDS)
+        with contextlib.closing(connection), contextlib.suppress(ConnectionError):
+            connection.request("GET", "/status.json")
+            return json.load(connection.getresponse())
+        return {}
+
+    def views(self, *replies: Any) -> Any:
+        """For each reply, the result of verdict.js, and the "numbers" by their labels."""
+        return json.loads(run("node", self._directory / "show.js",
+                              stdin=json.dumps(replies).encode()).stdout)
+
+    def view_with(self, cause: str) -> Any:
+        """Waits for a reply whose verdict has this cause, or whose error has this state."""
+        def matching() -> Any:
+            reply = self.reply()
+            return cause in (reply.get("state"), reply.get("verdict", {}).get("cause")) and reply
+        return self.views(wait_for(f"the cause {cause}", matching))[0]
