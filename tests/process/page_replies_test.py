@@ -159,6 +159,30 @@ class PageRepliesTest(PageCase):
         self.assertEqual(cluster.tool("list").stdout, keys)
         self.assertFalse(cluster.status()["shards"][0]["policy"]["evicts"])
 
+    def test_only_server_is_not_to_be_restarted(self):
+        cluster = self.new_cluster(shards=1)
+        cluster.coordinator_flags += ["--replicas", "1"]
+        self.start(cluster, [1])
+        self.fill()
+        self.assertNotIn("restart", self.page.view_with("pool_full")["cure"])
+        self.assertEqual(self.page.reply()["stoppable_servers"], [])
+
+    def test_advice_for_lost_pools_is_a_preview(self):
+        cluster = self.start(self.new_cluster(shards=1))
+        self.load()
+        cluster.kill(*SERVERS)
+        for server in SERVERS:
+            (cluster.directory / f"server-{server}").rename(cluster.directory / f"kept-{server}")
+        cluster.start(*SERVERS)
+        wait_for("the advice", lambda: "`whale admin declare-lost 0`" in self.text())
+        self.assertEqual(self.follow_advice(), {"admin declare-lost 0"})
+        cluster.kill(*SERVERS)
+        for server in SERVERS:
+            cluster.wipe(server)
+            (cluster.directory / f"kept-{server}").rename(cluster.directory / f"server-{server}")
+        cluster.start(*SERVERS)
+        self.assertEqual(len(cluster.tool("list").stdout.splitlines()), KEYS)
+
     def test_standby_and_lost_etcd(self):
         etcd = self.enterContext(Etcd(self.directory, PORT + 2))
         cluster = self.new_cluster(shards=1)
