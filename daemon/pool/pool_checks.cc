@@ -87,6 +87,11 @@ absl::Status CheckPoolCanBePinned(const pmem::PoolFile& file) {
   return PoolCannotBePinned(file.path());
 }
 
+bool IsBlankPool(const logstore::Pool& pool) {
+  return pool.geometry().cluster_uuid == logstore::Uuid{} &&
+         !HasEverJoined(pool);
+}
+
 absl::Status CheckPoolOwner(const OpenedPool& opened, ServerId server) {
   const ServerId owner = opened.pool->geometry().server;
   if (owner == server) return absl::OkStatus();

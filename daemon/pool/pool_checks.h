@@ -30,6 +30,9 @@ absl::Status CheckNewPoolCanBePinned(const std::string& path,
                                      const PoolOptions& options);
 absl::Status CheckPoolCanBePinned(const pmem::PoolFile& file);
 
+// Returns true if no coordinator has ever accepted the pool, so it has no data.
+bool IsBlankPool(const logstore::Pool& pool);
+
 // Errors: kFailedPrecondition (it is another server's pool).
 absl::Status CheckPoolOwner(const OpenedPool& opened, ServerId server);
 

@@ -9,6 +9,7 @@
 #include <cerrno>
 #include <chrono>
 #include <cstring>
+#include <filesystem>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -184,6 +185,39 @@ absl::StatusOr<OpenedPool> CreatePool(const std::string& path, ServerId server,
   return opened;
 }
 
+absl::StatusOr<std::unique_ptr<logstore::Pool>> FormatFile(
+    pmem::PoolFile& file, ServerId server, const PoolOptions& options) {
+  const logstore::Mapping mapping = logstore::MappingOf(file);
+  WHALE_ASSIGN_OR_RETURN(
+      const logstore::Geometry geometry,
+      GeometryInMedium(mapping.length_bytes, server, options));
+  return logstore::Pool::Format(mapping, geometry);
+}
+
+absl::StatusOr<OpenedPool> MakePoolAgain(OpenedPool opened,
+                                         const std::string& path,
+                                         ServerId server,
+                                         const PoolOptions& options) {
+  WHALE_CHECK(IsBlankPool(*opened.pool));
+  Log(LogLevel::kInfo, "the empty pool is made again for the cluster's shards",
+      {{"path", path}, {"shards", absl::StrCat(options.shards)}});
+  opened.pool.reset();
+  std::error_code error;
+  // A link is the operator's choice of a device or of another disk.
+  if (!is_regular_file(std::filesystem::symlink_status(path, error))) {
+    WHALE_ASSIGN_OR_RETURN(opened.pool,
+                           FormatFile(*opened.file, server, options));
+    return opened;
+  }
+  // The size of a file depends on the shards.
+  opened.file.reset();
+  if (unlink(path.c_str()) != 0) {
+    return absl::ErrnoToStatus(errno, absl::StrCat("cannot remove ", path));
+  }
+  CleanUpMemory(path);
+  return CreatePool(path, server, options);
+}
+
 // A pool of a version that no server opens must be migrated, whatever else is
 // wrong with its file. Returns `failure` for other pools.
 absl::Status PreferMigration(const std::string& path,
@@ -246,8 +280,9 @@ uint64_t RandomNumber() {
   return number;
 }
 
-absl::StatusOr<OpenedPool> OpenPool(const std::string& dir, ServerId server,
-                                    const PoolOptions& options) {
+absl::StatusOr<OpenedPool> OpenPool(
+    const std::string& dir, ServerId server, PoolOptions options,
+    const std::function<uint32_t()>& find_shards) {
   const std::string path = absl::StrCat(dir, "/", kPoolName);
   OpenedPool opened;
   WHALE_ASSIGN_OR_RETURN(const std::chrono::nanoseconds interval,
@@ -255,18 +290,16 @@ absl::StatusOr<OpenedPool> OpenPool(const std::string& dir, ServerId server,
   CleanUpMemory(path);
   auto file = pmem::PoolFile::Open(path, FileOptionsOf(options, interval));
   if (absl::IsNotFound(file.status())) {
+    if (find_shards) options.shards = find_shards();
     return CreatePool(path, server, options);
   }
   if (!file.ok()) return PreferMigration(path, file.status());
   opened.file = *std::move(file);
-  const logstore::Mapping mapping = logstore::MappingOf(*opened.file);
-  auto pool = logstore::Pool::Open(mapping);
+  auto pool = logstore::Pool::Open(logstore::MappingOf(*opened.file));
   if (absl::IsNotFound(pool.status())) {
     // Killed between making the file and formatting it.
-    WHALE_ASSIGN_OR_RETURN(
-        const logstore::Geometry geometry,
-        GeometryInMedium(mapping.length_bytes, server, options));
-    pool = logstore::Pool::Format(mapping, geometry);
+    if (find_shards) options.shards = find_shards();
+    pool = FormatFile(*opened.file, server, options);
   }
   if (!pool.ok()) {
     return absl::Status(pool.status().code(),
@@ -282,6 +315,12 @@ absl::StatusOr<OpenedPool> OpenPool(const std::string& dir, ServerId server,
   }
   if (options.is_pinned) {
     WHALE_RETURN_IF_ERROR(CheckPoolCanBePinned(*opened.file));
+  }
+  if (find_shards && IsBlankPool(*opened.pool)) {
+    options.shards = find_shards();
+    if (options.shards != opened.pool->geometry().shard_count) {
+      return MakePoolAgain(std::move(opened), path, server, options);
+    }
   }
   WHALE_ASSIGN_OR_RETURN(
       const std::string not_grown,

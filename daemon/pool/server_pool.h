@@ -3,6 +3,7 @@
 #define WHALE_DAEMON_POOL_SERVER_POOL_H_
 
 #include <cstdint>
+#include <functional>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -16,8 +17,13 @@ namespace whale::daemon {
 // kFailedPrecondition (the pool is another server's); kInvalidArgument (domain;
 // too small for the shards, with the least size that would do);
 // kResourceExhausted (disk or memory).
-absl::StatusOr<OpenedPool> OpenPool(const std::string& dir, ServerId server,
-                                    const PoolOptions& options);
+//
+// `find_shards` may be empty. Otherwise its result replaces options.shards, and
+// a pool that has never joined a cluster is made again if it has another
+// number. It is not called for any other pool.
+absl::StatusOr<OpenedPool> OpenPool(
+    const std::string& dir, ServerId server, PoolOptions options,
+    const std::function<uint32_t()>& find_shards = {});
 
 // Returns the largest pool for a device or file that exists already. Logs if
 // that leaves a part unused. Errors: kInvalidArgument, as OpenPool.

@@ -16,6 +16,9 @@ namespace whale::daemon {
 // Call it from the main thread, before there are others. Errors: anything that
 // prevents the start, with cause and cure; why the coordinator refused it; what
 // went wrong in closing the pool.
+//
+// Unless --shards is given, an empty pool gets the shards of the cluster, and
+// options.pool.shards only if there is no cluster yet.
 absl::Status RunServer(const ServerOptions& options);
 
 }  // namespace whale::daemon

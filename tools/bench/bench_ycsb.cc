@@ -80,6 +80,9 @@ bool Interrupted() {
 // --policy mirrors=1,by-value-max-bytes=4096,.. into the flags of a cluster.
 absl::Status ApplyPolicy(const std::string& text,
                          control::ClusterOptions* cluster) {
+  // Adding the flags sets defaults, but --policy must change only what it
+  // names.
+  const control::ClusterOptions before = *cluster;
   Options options("policy");
   AddFormationFlags(&options, cluster);
   std::string toml;
@@ -88,8 +91,6 @@ absl::Status ApplyPolicy(const std::string& text,
         absl::StrSplit(part, absl::MaxSplits('=', 1));
     absl::StrAppend(&toml, pair.first, " = '", pair.second, "'\n");
   }
-  // Settings that --policy does not name keep their values.
-  const control::ClusterOptions before = *cluster;
   WHALE_ASSIGN_OR_RETURN(const ConfigFile file,
                          ConfigFile::Parse(toml, "--policy"));
   WHALE_RETURN_IF_ERROR(
@@ -99,6 +100,7 @@ absl::Status ApplyPolicy(const std::string& text,
   WHALE_RETURN_IF_ERROR(
       options.Resolve(file, [](const std::string&) { return std::nullopt; }));
   cluster->shard_count = before.shard_count;
+  cluster->key_tags = before.key_tags;
   return absl::OkStatus();
 }
 

@@ -81,6 +81,7 @@ void RegisterCoordinator(Program& program) {
     for (const std::string& name : options.names()) {
       if (options.Given(name)) flags->given_flags.insert(name);
     }
+    flags->cluster.key_tags_are_given = options.Given("key-tags");
     const std::string path = options.ConfigPath(ProcessEnvironment());
     // A pipe can be read only once.
     if (std::error_code error; std::filesystem::is_regular_file(path, error)) {

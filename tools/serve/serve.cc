@@ -37,7 +37,6 @@ absl::Status ForgetRefusedStart(const ServeFlags& flags) {
           ? flags.workers
           : std::min(daemon::DefaultWorkers(daemon::UsableProcessors()),
                      kMaxWorkers);
-  if (wanted.shards == 0) wanted.shards = kShardsPerWorker * wanted.workers;
   for (const std::string& path :
        RemoveOutdatedBlankPools(server.dir, server.id, wanted)) {
     WHALE_RETURN_IF_ERROR(
@@ -175,9 +174,10 @@ void RegisterServe(Program& program) {
   options.AddCount("http-port", &server.http.port,
                    "port of /metrics, /healthz, /readyz", 1);
   AddRemovedExitCodeFlag(&options, &server.removed_exit_code);
-  AddShardsFlag(&options, &server.pool.shards,
-                "number of shards of the cluster, for a new pool; auto: 3 for "
-                "each of --workers");
+  AddShardsFlag(
+      &options, &server.pool.shards,
+      "number of shards of the cluster, for a new pool; auto: as many as "
+      "the cluster has. A new cluster gets 3 for each of --workers");
   AddSecurityFlags(&options, &flags->security);
   AddServeFlags(&options, &server);
   options.IgnoredIf({"worker"}, "it is for several --workers", [flags] {

@@ -1,0 +1,138 @@
+#!/usr/bin/python3 -B
+"""An existing cluster keeps its shards and its placement without any flag.
+
+  default_shards_test.py WHALE [TEST...]
+
+With WHALE_LAST_RELEASE, that program of an earlier release forms the existing clusters with its
+defaults. Otherwise flags give them two shards and no key tags.
+"""
+import os
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from support.case import TestCase  # noqa: E402
+from support.cluster import COORDINATOR, SERVERS, wait_for  # noqa: E402
+
+OLD = os.environ.get("WHALE_LAST_RELEASE", "")
+SHARDS = 3 if OLD else 2
+OLD_SHARDS = [] if OLD else ["--shards", str(SHARDS)]
+OLD_TAGS = [] if OLD else ["--key-tags=false"]
+POOL = ["--pool-bytes", "200MiB"]
+KEYS = [f"{{tag}}{i}" for i in range(12)]
+MADE_AGAIN = "the empty pool is made again"
+
+
+def placement(cluster):
+    status = cluster.status()
+    return len(status["shards"]), status["key_tags"]
+
+
+class PlacementTest(TestCase):
+    in_memory = True
+
+    def without_flags(self):
+        cluster = self.new_cluster()
+        cluster.coordinator_flags, cluster.server_flags = [], list(POOL)
+        return cluster
+
+    def fill(self, cluster):
+        for key in KEYS:
+            cluster.tool("put", key, key)
+
+    def assert_is_as_before(self, cluster):
+        self.assertEqual(placement(cluster), (SHARDS, False))
+        self.assertEqual([cluster.tool("get", key).stdout.decode().strip() for key in KEYS], KEYS)
+        self.assertNotRegex(str(cluster.status()["warnings"]), "key-tags|was started")
+
+
+class NewClusterTest(PlacementTest):
+    def test_servers_follow_the_flags_of_a_coordinator_that_starts_later(self):
+        cluster = self.without_flags()
+        cluster.coordinator_flags = ["--shards", "2", "--key-tags=false"]
+        cluster.start(1, 2)
+        wait_for("the pools", lambda: all("pool open" in cluster.log(i) for i in (1, 2)))
+        cluster.start(COORDINATOR, 3)
+        cluster.wait_until_served_by(*SERVERS)
+        self.assertEqual(placement(cluster), (2, False))
+
+
+class ExistingClusterTest(PlacementTest):
+    def upgraded(self, *members):
+        """Returns a cluster in which only these members have been restarted without flags."""
+        cluster = self.without_flags()
+        cluster.coordinator_flags += OLD_TAGS
+        cluster.server_flags += OLD_SHARDS
+        cluster.start(whale=OLD)
+        cluster.wait_until_served_by(*SERVERS)
+        self.fill(cluster)
+        cluster.coordinator_flags, cluster.server_flags = [], list(POOL)
+        for member in members:
+            cluster.stop(member)
+            cluster.start(member)
+            cluster.wait_until_served_by(*SERVERS)
+        return cluster
+
+    def test_replaced_disk_and_added_host(self):
+        cluster = self.upgraded()
+        for _ in "the earlier coordinator", "the new one":
+            cluster.stop(3)
+            cluster.wipe(3)
+            cluster.start(3)
+            cluster.wait_until_served_by(*SERVERS)
+            cluster.stop(COORDINATOR)
+            cluster.start(COORDINATOR)
+            cluster.wait_until_served_by(*SERVERS)
+        cluster.tool("admin", "add-server", 4)
+        cluster.start(4)
+        cluster.tool("admin", "drain", 1, "--wait")
+        self.assert_is_as_before(cluster)
+        for server in 3, 4:
+            self.assertNotRegex(cluster.log(server), f"{MADE_AGAIN}|refused|is ignored")
+
+    def test_disk_that_is_replaced_while_no_coordinator_runs(self):
+        cluster = self.upgraded(*SERVERS)
+        cluster.stop(2, 3, COORDINATOR)
+        cluster.wipe(3)
+        cluster.start(3)
+        wait_for("a pool for the default", lambda: cluster.log(3).count("pool open") == 3)
+        # A pool behind a link, such as a device, is formatted where it is.
+        cluster.stop(3)
+        pool = self.directory / "server-3/pool"
+        pool.symlink_to(pool.rename(self.directory / "device"))
+        cluster.start(2, 3)
+        wait_for("the linked pool", lambda: cluster.log(3).count("pool open") == 4)
+        cluster.start(COORDINATOR, whale=OLD)
+        cluster.wait_until_served_by(*SERVERS)
+        self.assertEqual(cluster.log(3).count(MADE_AGAIN), 1)
+        self.assertTrue(pool.is_symlink())
+        self.assert_is_as_before(cluster)
+
+    def recover(self, first, second):
+        cluster = self.upgraded(COORDINATOR, *SERVERS)
+        cluster.stop_all()
+        cluster.wipe(COORDINATOR)
+        cluster.wipe(3)
+        cluster.start(COORDINATOR)
+        running = 0
+        for servers in first, second:
+            cluster.start(*servers)
+            running += len(servers)
+            wait_for("the servers", lambda: running == cluster.tool(
+                "status", code=None).stdout.count(b" alive "))
+        self.assertIn(b"server 3 has a new pool", cluster.tool("admin", "recover", code=None).stdout)
+        cluster.tool("admin", "recover", "--confirm", "--accept-loss")
+        cluster.wait_until_served_by(*SERVERS)
+        self.assert_is_as_before(cluster)
+        return cluster.log(3)
+
+    def test_recover_with_an_empty_server_that_comes_last(self):
+        self.assertNotIn(MADE_AGAIN, self.recover((1, 2), (3,)))
+
+    def test_recover_with_an_empty_server_that_comes_first(self):
+        self.assertIn(MADE_AGAIN, self.recover((3,), (1, 2)))
+
+
+if __name__ == "__main__":
+    unittest.main()
