@@ -16,6 +16,7 @@ import yaml
 from kube import CHART, ROOT, Namespace, run, until
 
 sys.path.insert(0, str(ROOT / "tests"))
+from life.manual import OLD_RELEASE  # noqa: E402
 from support.cluster import Cluster  # noqa: E402
 
 DB = Namespace("values")
@@ -73,13 +74,13 @@ def pods(objects):
             yield item["metadata"]["name"], pod
 
 
-def run_script(container, volume, fails=False, **variables):
+def run_script(container, volume, fails=False, account=ACCOUNT, **variables):
     env = {entry["name"]: entry.get("value", "") for entry in container["env"]
            if not entry["name"].startswith("WHALE_")} | variables
     script = container["command"][2]
     for path, here in (("/tmp", tempfile.mkdtemp()), ("/dev/termination-log", "log"),
                        ("/var/lib/whale", volume),
-                       ("/var/run/secrets/kubernetes.io/serviceaccount", ACCOUNT)):
+                       ("/var/run/secrets/kubernetes.io/serviceaccount", account)):
         script = script.replace(path, str(here))
     Path("hook.sh").write_text(script)
     return run("env", *(f"{k}={v}" for k, v in env.items()), "bash", "hook.sh", fails=fails)
@@ -175,6 +176,63 @@ class NewServers(unittest.TestCase):
         cluster.stop(0)
         (volume / "server").mkdir()
         self.assertEqual(waiting(9), [])
+
+
+class Placement(unittest.TestCase):
+    """Helm installs and upgrades each release. The hook that checks it then runs here."""
+
+    @classmethod
+    def setUpClass(cls):
+        old = cls.enterClassContext(tempfile.TemporaryDirectory())
+        run("git", "-C", ROOT, "archive", "--output", f"{old}/tar", OLD_RELEASE, "deploy/helm")
+        run("tar", "-C", old, "-xf", f"{old}/tar")
+        cls.old_chart = f"{old}/deploy/helm/whale"
+
+    def helm(self, words, *more):
+        self.space.helm(f"{words} --no-hooks", *more)
+        hooks = filter(None, yaml.load_all(self.space.helm("get hooks whale"), yaml.CSafeLoader))
+        container, = (pod["spec"]["containers"][0] for name, pod in pods(hooks)
+                      if name.startswith("whale-access"))
+        run_script(container, os.getcwd(), account=os.getcwd(), NAMESPACE=self.space.name)
+
+    def install(self, space, chart, *values):
+        self.space = Namespace(space).create()
+        self.helm("install whale", chart, "--set", ",".join(("image=whale", *values)))
+        self.space.apply(
+            "PersistentVolumeClaim", "data-whale-1",
+            self.space.get("statefulset whale")["spec"]["selector"]["matchLabels"],
+            spec={"accessModes": ["ReadWriteOnce"], "volumeName": "a",
+                  "resources": {"requests": {"storage": "2Gi"}}})
+
+    def flags(self):
+        sets = [item["spec"] for item in self.space.get("statefulsets")["items"]]
+        return sorted(re.findall(r"--(?:shards|key-tags)[=\w]*", str(sets)))
+
+    def test_upgrade_from_the_last_chart_keeps_it(self):
+        for number, (values, upgrade, flags) in enumerate((
+                ((), "upgrade", ["--key-tags=false", "--shards=3"]),
+                ((), "upgrade --reuse-values", ["--key-tags=false", "--shards=3"]),
+                (("shards=2", "keyTags=true"), "upgrade", ["--key-tags", "--shards=2"]))):
+            self.install(f"old-{number}", self.old_chart, *values)
+            for image in "new", "newer":
+                self.helm(f"{upgrade} whale", CHART, "--set", f"image={image}")
+                self.assertEqual(self.flags(), flags)
+            self.helm("rollback whale 1")
+
+    def test_it_lasts_as_long_as_the_data(self):
+        kept = ["--key-tags=false", "--shards=2"]
+        self.install("kept", CHART, "shards=2", "keyTags=false")
+        self.space.kubectl("delete configmap whale-fixed")
+        self.helm("upgrade whale", CHART, "--set", "image=new")
+        self.assertEqual(self.flags(), kept)
+        self.space.helm("uninstall whale --no-hooks")
+        self.helm("install whale", CHART, "--set", "image=new")
+        self.assertEqual(self.flags(), kept)
+        self.space.helm("uninstall whale --no-hooks")
+        self.space.kubectl("patch pvc data-whale-1 -p", '{"metadata": {"finalizers": null}}')
+        self.space.kubectl("delete pvc data-whale-1")
+        self.helm("install whale", CHART, "--set", "image=new")
+        self.assertEqual(self.flags(), ["--key-tags=false", "--shards=3"])
 
 
 class Hooks(unittest.TestCase):

@@ -20,8 +20,8 @@ def rig(*words):
 
 
 def deploy(*values, release="whale", **options):
-    if release == "whale":
-        values = ("gateway.enabled=true", "backup.claim=backups", *values)
+    if release == "whale":  # with one shard, a fourth server would get no replica
+        values = ("gateway.enabled=true", "backup.claim=backups", "shards=3", *values)
     return DB.helm(f"upgrade --install --wait {release}", CHART, "--set",
                    ",".join((f"image={IMAGE}", *values)), **options)
 

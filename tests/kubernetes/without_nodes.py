@@ -63,7 +63,7 @@ class Chart(unittest.TestCase):
                              ("server.memory=1Gi", "at least 1280Mi, or lower poolSize"),
                              ("storage.size=1Gi", "raise storage.size"), ("servres=4", "servres"),
                              ("server.extraArgs={--workers=2}", "set server.workers"),
-                             ("server.workers=4", "set shards=12"),
+                             ("server.workers=4,shards=3", "set shards=12"),
                              ("poolSize=64Mi", "at least 256Mi"), ("poolSize=1GB", "poolSize")):
             self.assertIn(cure, render(values, fails=True))
 

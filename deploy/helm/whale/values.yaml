@@ -22,9 +22,11 @@ poolSize: 1Gi
 
 # Of each shard. An upgrade changes it with `whale admin set-replicas`.
 replicas: 3
-# Fixed at the first install. To get more shards later, use `whale admin split`.
-shards: 3
-keyTags: false
+# Both are fixed at the first install. If they are unset, an existing release keeps its own.
+# A new one then gets no key tags, and three shards for each of `server.workers`.
+# To get more shards later, use `whale admin split`.
+shards: null
+keyTags: null
 # `leased` is faster, but a paused VM may then serve an old value.
 # To change it, first run `whale admin set-policy --reads`.
 reads: confirmed
@@ -34,7 +36,6 @@ syncs: all
 
 server:
   # Servers in each pod, each with a core and a pool of its own. Fixed at the first install.
-  # Set `shards` to three times as many.
   workers: 1
   # Of the pod, as is `memory`.
   cpu: 500m

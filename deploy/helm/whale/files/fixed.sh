@@ -3,7 +3,8 @@
 # covers extraArgs and the releases of older charts. A ConfigMap keeps them across a reinstall.
 record=/api/v1/namespaces/$NAMESPACE/configmaps/$NAME-fixed
 
-# Turns {server: ARGS, coordinator: ARGS} into the values that are fixed.
+# Turns {server: ARGS, coordinator: ARGS} into the values that are fixed. Charts up to 0.20.0
+# gave no flag for a cluster without key tags.
 fixed_values() {
   jq "$JQ_FLAG"'
     (.server | if . then {
@@ -14,7 +15,8 @@ fixed_values() {
       "segment-bytes": (flag("segment-bytes") // "unset"),
       "ring-slots": (flag("ring-slots") // "unset")} else {} end) +
     (.coordinator | if . then {
-      keyTags: (any(. == "--key-tags") | tostring),
+      keyTags: (map(select(test("^--key-tags(=|$)"))) | last // "=false"
+        | test("=(false|no|off|0)$"; "i") | not | tostring),
       "etcd.endpoints": (flag("store") | if test("^etcd:") then .[5:] else "unset" end),
       clusterDomain: (flag("advertise") | sub("^.*?[.]svc[.]"; "") | rtrimstr(":7400"))}
     else {} end)'

@@ -11,7 +11,7 @@
 {{- with include "whale.scanMib" . }}
 - --scan-memory-bytes={{ . }}MiB
 {{- end }}
-- --shards={{ .Values.shards }}
+- --shards={{ (include "whale.placement" . | fromJson).shards }}
 {{- if gt $workers 1 }}
 - --workers={{ $workers }}
 {{- end }}
@@ -52,9 +52,8 @@
 {{- if eq (.Values.syncs | default "all") "majority" }}
 - --syncs=majority
 {{- end }}
-{{- if .Values.keyTags }}
-- --key-tags
-{{- end }}
+{{- /* The hook of an earlier chart, which checks a rollback, knows only the plain --key-tags. */}}
+- --key-tags{{ if not (include "whale.placement" . | fromJson).keyTags }}=false{{ end }}
 {{- range .Values.coordinator.extraArgs }}
 - {{ quote . }}
 {{- end }}

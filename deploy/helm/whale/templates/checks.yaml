@@ -17,8 +17,9 @@
 {{- fail (printf "memory and volume would not follow %s in server.extraArgs: set server.workers instead" .) }}
 {{- end }}
 {{- end }}
-{{- if lt (int .shards) $workers }}
-{{- fail (printf "shards=%v would leave some of server.workers=%d idle: set shards=%d" .shards $workers (mul 3 $workers)) }}
+{{- $shards := (include "whale.placement" $ | fromJson).shards | int }}
+{{- if lt $shards $workers }}
+{{- fail (printf "shards=%v would leave some of server.workers=%d idle: set shards=%d" $shards $workers (mul 3 $workers)) }}
 {{- end }}
 {{- if and (gt $workers 1) (gt (int .servers) 99) }}
 {{- fail "server.workers allows at most 99 pods: lower servers" }}
@@ -28,9 +29,9 @@
 {{- fail (printf "the chart selects its pods by %s: remove it from podLabels" $label) }}
 {{- end }}
 {{- end }}
-{{- $least := div (add .shards $workers -1) $workers | mul 64 | add 64 }}
+{{- $least := div (add $shards $workers -1) $workers | mul 64 | add 64 }}
 {{- if lt $pool $least }}
-{{- fail (printf "poolSize=%s is too small for shards=%v: give at least %dMi" .poolSize .shards $least) }}
+{{- fail (printf "poolSize=%s is too small for shards=%v: give at least %dMi" .poolSize $shards $least) }}
 {{- end }}
 {{- if and .server.memory (not .storage.dax) (lt (include "whale.mib" .server.memory | int64) (add 256 $pool | mul $workers)) }}
 {{- fail (printf "the pool is kept in memory, and server.memory=%s is too little for poolSize=%s: give at least %dMi, or lower poolSize" .server.memory .poolSize (add 256 $pool | mul $workers)) }}
