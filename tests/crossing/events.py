@@ -34,7 +34,8 @@ def graceful_restart(stage, meanwhile):
 
 def split(stage, meanwhile):
     count = len(stage.shards()) + 1
-    stage.plan("split", "--shards", count, is_done=lambda shards: len(shards) >= count)
+    stage.plan("split", "--shards", count, "--end-atomicity",
+               is_done=lambda shards: len(shards) >= count)
     meanwhile()
 
 

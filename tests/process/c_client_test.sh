@@ -18,7 +18,7 @@ needed=$(readelf -d "$library" | sed -n 's/.*NEEDED.*\[\(.*\)\]/\1/p')
 expect_sh "only libc is needed" 1 '^$' \
   "grep -vE '^(libc|ld-linux.*)\.so' <<<'$needed'"
 
-start_dev --redis-port 0 --pool-bytes 256MiB
+start_dev --redis-port 0 --shards 3 --pool-bytes 256MiB
 expect "the C library works" 0 "all passed" "$client" "$WHALE_CLUSTER"
 expect "another gRPC in the program does not disturb it" 0 "all passed" \
   env LD_PRELOAD="$other_grpc" "$client" "$WHALE_CLUSTER"

@@ -108,6 +108,10 @@ std::vector<std::string> Cluster::DevCommand() const {
   if (!absl::c_linear_search(dev_arguments_, "--lease")) {
     command.insert(command.end(), {"--lease", kLongLease});
   }
+  // Each server is then a primary, so tests meet all roles when they kill one.
+  if (!absl::c_linear_search(dev_arguments_, "--shards")) {
+    command.insert(command.end(), {"--shards", "3"});
+  }
   command.insert(command.end(), dev_arguments_.begin(), dev_arguments_.end());
   return command;
 }

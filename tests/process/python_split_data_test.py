@@ -47,7 +47,8 @@ class SplitDataTest(LoadTest):
         self.cluster.tool("status", "--wait-whole")
 
     def split(self, shards, *flags):
-        self.cluster.tool("admin", "split", "--shards", shards, "--interval", "50ms", *flags)
+        self.cluster.tool("admin", "split", "--shards", shards, "--end-atomicity",
+                          "--interval", "50ms", *flags)
 
     def dump(self, cluster):
         return contents(cluster.tool("dump", "--format", "json", "-").stdout)

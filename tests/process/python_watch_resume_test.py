@@ -37,7 +37,7 @@ class KilledConsumerTest(TestCase):
         self.consumer, self.lives = None, 0
 
         self.write()
-        split = cluster.spawn("split", "admin", "split", "--shards", 3,
+        split = cluster.spawn("split", "admin", "split", "--shards", 3, "--end-atomicity",
                               "--wait", "--interval", "50ms", "--timeout", "100s")
         self.write()
         wait_for("the split", lambda: self.revive() or split.poll() is not None)

@@ -7,7 +7,7 @@
 # shellcheck source=tests/process/cli_lib.sh
 source "$(dirname "$0")/cli_lib.sh"
 
-serve() { start_server "$@" --pool-bytes 256MiB --domain shm; } # ID ARGUMENTS...
+serve() { start_server "$@" --shards 3 --pool-bytes 256MiB --domain shm; } # ID ARGUMENTS...
 # What the coordinator's metrics say of shards whose replicas share a zone.
 sharing() {
   exec 3<>"/dev/tcp/127.0.0.1/$((port + 9))"

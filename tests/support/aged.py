@@ -43,7 +43,7 @@ class AgedCluster:
     def age(self) -> None:
         self._fill(FULL_AT_SPLIT)
         self.overwrite(0.8)
-        self._admin("split", "--shards", 2)
+        self._admin("split", "--shards", 2, "--end-atomicity")
         self._fill(FULL)
         self.overwrite(0.6)
         self.fail_over()
