@@ -12,14 +12,14 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.case import TestCase  # noqa: E402
-from support.cluster import COORDINATOR, SERVERS, wait_for  # noqa: E402
+from support.case import PORT, WHALE, TestCase  # noqa: E402
+from support.cluster import COORDINATOR, SERVERS, DevCluster, wait_for  # noqa: E402
 
 OLD = os.environ.get("WHALE_LAST_RELEASE", "")
 SHARDS = 3 if OLD else 2
 OLD_SHARDS = [] if OLD else ["--shards", str(SHARDS)]
 OLD_TAGS = [] if OLD else ["--key-tags=false"]
-POOL = ["--pool-bytes", "200MiB"]
+POOL = ["--pool-bytes", "256MiB"]
 KEYS = [f"{{tag}}{i}" for i in range(12)]
 MADE_AGAIN = "the empty pool is made again"
 
@@ -90,6 +90,10 @@ class ExistingClusterTest(PlacementTest):
         self.assert_is_as_before(cluster)
         for server in 3, 4:
             self.assertNotRegex(cluster.log(server), f"{MADE_AGAIN}|refused|is ignored")
+        cluster.stop(COORDINATOR)
+        cluster.coordinator_flags = ["--key-tags"]
+        cluster.start(COORDINATOR)
+        wait_for("the warning", lambda: "started with --key-tags" in str(cluster.status()))
 
     def test_disk_that_is_replaced_while_no_coordinator_runs(self):
         cluster = self.upgraded(*SERVERS)
@@ -132,6 +136,16 @@ class ExistingClusterTest(PlacementTest):
 
     def test_recover_with_an_empty_server_that_comes_first(self):
         self.assertIn(MADE_AGAIN, self.recover((3,), (1, 2)))
+
+    def test_dev_with_its_directory(self):
+        flags = ("--dir", self.directory / "data", "--domain", "shm", *POOL)
+        with DevCluster(OLD or WHALE, self.directory, PORT, *flags, *OLD_SHARDS, *OLD_TAGS) as dev:
+            self.fill(dev)
+        (self.directory / "data/server-2/pool").unlink()
+        with DevCluster(WHALE, self.directory, PORT, *flags) as dev:
+            dev.tool("status", "--wait-whole")
+            self.assert_is_as_before(dev)
+            self.assertNotIn("is ignored", dev.log("dev"))
 
 
 if __name__ == "__main__":

@@ -99,8 +99,8 @@ void RegisterSplit(Program& program) {
       "end-old-clients", &flags->end_old_clients,
       "also refuse clients that do not speak the cluster's version");
   options.AddFlag("end-atomicity", &flags->end_atomicity,
-                  "accept that a cluster of one shard without key tags loses "
-                  "atomic commands on several keys");
+                  "accept that after the first split, atomic commands need "
+                  "keys of one group, and Redis pipelines are slower");
   options.AddFlag("dry-run", &flags->dry_run,
                   "only say what the capacity would be; change nothing");
   AddWaitFlags(&options, flags.get());

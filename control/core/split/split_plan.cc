@@ -136,13 +136,20 @@ absl::Status CheckFormat(const proto::StoredState& state) {
 
 absl::Status CheckConsent(const proto::SplitRequest& request,
                           const proto::StoredState& state) {
-  if (state.shard_count() > 1 || state.key_tags() || request.end_atomicity()) {
+  if (state.shard_count() > 1 || request.end_atomicity()) {
     return absl::OkStatus();
   }
-  return absl::FailedPreconditionError(
-      "this cluster has one shard and no key tags, so after a split batches "
-      "of several keys are refused, and MULTI, MSET and RENAME are no longer "
-      "atomic: add --end-atomicity to accept that");
+  return absl::FailedPreconditionError(absl::StrCat(
+      "this cluster has one shard, so any keys can be used together, and a "
+      "split ends that for good. Afterwards, batches, transactions, scripts "
+      "and commands such as MGET, MSET and RENAME are refused (CROSSSLOT) ",
+      state.key_tags() ? "unless all their keys have the same {tag}"
+                       : "if they have several keys, since the cluster has no "
+                         "key tags",
+      ". That includes redis-py's default pipeline. Redis pipelines across "
+      "such groups also become much slower, because each write waits for the "
+      "commit of the one before, unless the gateways have --pipeline-order "
+      "group. Add --end-atomicity to accept that"));
 }
 
 }  // namespace
