@@ -5,7 +5,11 @@
 
 #include <algorithm>
 #include <array>
+#include <string>
 #include <vector>
+
+#include "common/hash.h"
+#include "proto/batch.h"
 
 namespace whale::primary::edit_holds_test {
 namespace {
@@ -13,7 +17,7 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 
-constexpr uint64_t kKey = 7;
+const uint64_t kKey = HashKey("key");
 constexpr fabric::ConnectionId kLoser{1};
 constexpr Lsn kWinner{64};
 
@@ -25,6 +29,18 @@ class EditHoldsTest : public testing::Test {
   }
   bool Keeps(uint64_t client, uint64_t hash = kKey) {
     return holds_.Keep({.connection = {client}, .tag = ++tags_, .hash = hash});
+  }
+  bool KeepsBatch(uint64_t client, uint64_t request, const char* key = "key",
+                  wire::EntryKind kind = wire::EntryKind::kPut) {
+    std::string entries;
+    wire::AppendEntry({.kind = wire::EntryKind::kPut}, "own", "", &entries);
+    wire::AppendEntry({.kind = kind}, key, "", &entries);
+    return holds_.Keep({.connection = {client},
+                        .tag = ++tags_,
+                        .type = wire::RequestType::kBatch,
+                        .session = SessionId(client),
+                        .request = RequestNumber(request),
+                        .value = entries});
   }
   // Returns the tags of the edits that are released meanwhile.
   std::vector<uint64_t> Pass(int ms, Lsn committed = kWinner + 64) {
@@ -52,6 +68,42 @@ TEST_F(EditHoldsTest, OthersEditsOfTheKeyWaitUntilTheWinAndKeepTheirOrder) {
   EXPECT_TRUE(Keeps(2));
   EXPECT_THAT(Pass(1), ElementsAre(1, 4));
   EXPECT_FALSE(Keeps(2));
+}
+
+TEST_F(EditHoldsTest, OnlyBatchesThatWriteTheKeyWaitAndThoseOfLosersDoNot) {
+  Lose();
+  EXPECT_TRUE(KeepsBatch(2, 1));
+  EXPECT_FALSE(KeepsBatch(2, 2, "other"));
+  EXPECT_FALSE(KeepsBatch(2, 3, "key", wire::EntryKind::kIfVersion));
+  EXPECT_FALSE(KeepsBatch(kLoser.value, 1));
+  holds_.OnLost(kKey + 1, {.connection = {2}}, kWinner, now_ns_);
+  EXPECT_FALSE(KeepsBatch(2, 4));
+}
+
+TEST_F(EditHoldsTest, RetryNeverPassesItsBatch) {
+  Lose();
+  EXPECT_TRUE(KeepsBatch(2, 1));
+  // As a loser, its connection would pass.
+  holds_.OnLost(kKey + 1, {.connection = {2}}, kWinner, now_ns_);
+  EXPECT_TRUE(KeepsBatch(2, 1));
+  holds_.OnWon(kKey);
+  EXPECT_TRUE(KeepsBatch(2, 1));
+  Lose();
+  EXPECT_THAT(Pass(1), ElementsAre(1, 2));
+  EXPECT_THAT(Pass(20), ElementsAre(3));
+}
+
+TEST_F(EditHoldsTest, ReleasedBatchThatLosesGetsTheNextTurn) {
+  Lose();
+  EXPECT_TRUE(KeepsBatch(2, 1) && KeepsBatch(3, 1));
+  holds_.OnWon(kKey);
+  holds_.Release(kWinner, now_ns_, [this](const Write& batch) {
+    EXPECT_EQ(batch.tag, 1u);
+    holds_.OnLost(kKey, batch, kWinner, now_ns_);
+  });
+  EXPECT_FALSE(KeepsBatch(2, 2));
+  holds_.OnWon(kKey);
+  EXPECT_THAT(Pass(1), ElementsAre(2));
 }
 
 TEST_F(EditHoldsTest, TimeCountsFromTheWinnersCommit) {

@@ -1,5 +1,6 @@
 /* Holds (requests.md, "Elements"): the primary keeps a key's edits waiting for
-   a conditional writer that has lost.
+   a conditional writer that has lost. An edit is any write of one key that
+   cannot lose, such as a put or an increment.
 
    An editor sends SENDS requests, and replaces its connection once. Any request
    may be the retry of an earlier one, and may get the reply "no effect", which
@@ -14,7 +15,12 @@
    - a hold that ends by time is followed by a time without one;
    - no edit waits without a timer that will release it.
 
-   Every #ifdef is a rule broken on purpose. */
+   With BATCH, the editor instead repeats one batch, which also writes a second
+   key. Holds of that key begin and end at any time. A released batch waits
+   again if its key has a new hold, but it never moves to another key's hold:
+   two busy keys could pass it back and forth for ever.
+
+   Every other #ifdef is a rule broken on purpose. */
 #define SENDS 4
 #define TRIES 4
 
@@ -27,6 +33,12 @@ mtype hold = NONE;
 byte version, seen, sent, decided, tries, edit;
 bit has_reconnected, has_new_epoch;
 bit is_losers; /* the editor's connection is that of the hold's loser */
+#ifdef BATCH
+chan held_at_other = [SENDS] of { byte };
+bit other_holds;
+bit is_others_loser; /* the editor's connection is a loser at some other key */
+bit is_at_other;     /* the waiting copies came from the second key's hold */
+#endif
 bit is_protected, owes_pause; /* only for the checks */
 
 inline decide(number) {
@@ -51,7 +63,51 @@ inline drop_all() {
   :: released ? _
   :: empty(held) && empty(released) -> break
   od
+#ifdef BATCH
+  do
+  :: held_at_other ? _
+  :: empty(held_at_other) -> break
+  od
+#endif
 }
+
+#ifdef BATCH
+inline arrive() {
+  sent++;
+  if
+#ifndef RETRY_PASSES_BATCH
+  :: len(held) > 0 -> held ! sent
+  :: len(held_at_other) > 0 -> held_at_other ! sent
+  :: len(released) > 0 -> released ! sent
+#endif
+  :: else ->
+    if
+    :: hold == HOLDS && !is_losers && !is_others_loser ->
+      held ! sent; is_at_other = 0
+    :: other_holds && !(hold == HOLDS && is_losers) && !is_others_loser ->
+      held_at_other ! sent; is_at_other = 1
+    /* Two losers must not wait for each other, so this one may be spoiled. */
+    :: else -> decide(sent); is_protected = 0
+    fi
+  fi
+}
+
+#ifdef WAITS_AGAIN_BEFORE_RETRY
+#define may_wait_again true
+#else
+#define may_wait_again (len(released) == 0)
+#endif
+
+inline pass_on() {
+  if
+  :: may_wait_again && !is_at_other && hold == HOLDS && !is_losers ->
+    held ! edit
+  :: may_wait_again && is_at_other && other_holds -> held_at_other ! edit
+  :: else -> decide(edit); is_protected = 0
+  fi
+}
+#else
+inline pass_on() { decide(edit) }
 
 inline arrive() {
   sent++;
@@ -68,6 +124,7 @@ inline arrive() {
     fi
   fi
 }
+#endif
 
 inline choose_loser() {
   if
@@ -98,7 +155,19 @@ inline win() {
 active proctype primary() {
   do
   :: atomic { sent < SENDS -> arrive() }
-  :: atomic { released ? edit -> decide(edit); edit = 0 }
+  :: atomic { released ? edit -> pass_on(); edit = 0 }
+#ifdef BATCH
+  :: atomic { is_others_loser = !is_others_loser }
+  :: atomic { !other_holds -> other_holds = 1 }
+  :: atomic {
+      other_holds -> other_holds = 0;
+      do
+      :: held_at_other ? edit -> released ! edit
+      :: empty(held_at_other) -> edit = 0; break
+      od
+    }
+  :: atomic { len(held_at_other) > 0 && !other_holds -> assert(false) }
+#endif
   /* Released edits are decided in the next turn, before a loser can read. A
      gateway sends no edit of a key while it has a draft of it. */
   :: atomic {
