@@ -38,7 +38,8 @@ struct BatchEntry {
 };
 static_assert(sizeof(BatchEntry) == 16);
 
-inline constexpr size_t kMaxBatchEntries = 4096;
+// Release 0.20.0 refuses more. From version 21 on, only the bytes count.
+inline constexpr size_t kMaxBatchEntriesAt20 = 4096;
 // A batch and each of its entries count with kBatchOverheadBytes. So the limit
 // holds for the request and for the log.
 inline constexpr size_t kMaxBatchBytes = kMaxValueBytes;
@@ -63,9 +64,9 @@ inline void AppendEntry(BatchEntry entry, std::string_view key,
 template <typename Visitor>
 bool ForEachEntry(std::string_view batch, const Visitor& visit) {
   size_t counted_bytes = kBatchOverheadBytes;
-  for (size_t count = 1; !batch.empty(); ++count) {
+  while (!batch.empty()) {
     BatchEntry entry{};
-    if (count > kMaxBatchEntries || batch.size() < sizeof(entry)) return false;
+    if (batch.size() < sizeof(entry)) return false;
     std::memcpy(&entry, batch.data(), sizeof(entry));
     batch.remove_prefix(sizeof(entry));
     const size_t bytes = size_t{entry.key_bytes} + entry.value_bytes;

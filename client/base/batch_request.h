@@ -43,15 +43,16 @@ class BatchRequest {
   std::string bytes_;
   std::vector<uint64_t> offsets_;
   uint64_t member_bytes_ = 0;
-  size_t entries_ = 0;
   size_t counted_bytes_ = wire::kBatchOverheadBytes;
   absl::Status status_;
 };
 
-// Sets `any_key`. kInvalidArgument if the batch has keys of several groups, or
-// writes one twice. REQUIRES: `batch` is well formed and not empty.
+// Sets `any_key`. kInvalidArgument if the batch has keys of several groups,
+// writes one twice, or has too many for the cluster's version.
+// REQUIRES: `batch` is well formed and not empty.
 absl::Status CheckKeysOfBatch(std::string_view batch,
                               const KeyPlacement& placement,
+                              uint32_t cluster_version,
                               std::string_view* any_key);
 
 }  // namespace whale::client

@@ -381,12 +381,12 @@ absl::StatusOr<Durability> ParseDurability(uint32_t flags) {
 absl::StatusOr<Request> Parse(const whale_batch* batch) {
   WHALE_ASSIGN_OR_RETURN(const whale_batch given,
                          Copy(batch, kMinBatchSize, "batch"));
-  if (given.condition_count > kMaxBatchEntries ||
-      given.mutation_count > kMaxBatchEntries) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("the batch has too many conditions and writes; the limit "
-                     "is ",
-                     kMaxBatchEntries, ", so split it"));
+  constexpr size_t kMaxEntries = kMaxBatchBytes / 64;
+  if (given.condition_count > kMaxEntries ||
+      given.mutation_count > kMaxEntries) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "the batch has too many conditions and writes for its limit of ",
+        kMaxBatchBytes, " bytes, so split it"));
   }
   if (given.conditions == nullptr && given.condition_count != 0) {
     return absl::InvalidArgumentError("`conditions` is NULL but has a count");
