@@ -19,6 +19,7 @@ struct ValueView {
   uint64_t expires_ms = 0;
   bool typed = false;
   std::string* owner = nullptr;  // of just this value, if any; may be taken
+  uint64_t watermark = 0;
 };
 
 class ReadSink {
@@ -26,6 +27,11 @@ class ReadSink {
   // One of them is called for each get. An absent key is kNotFound.
   virtual void OnValue(uint32_t index, const ValueView& found) = 0;
   virtual void OnNoValue(uint32_t index, const absl::Status& status) = 0;
+  // For sinks that need the commit watermark at which the key was absent.
+  virtual void OnAbsent(uint32_t index, const absl::Status& not_found,
+                        uint64_t /*watermark*/) {
+    OnNoValue(index, not_found);
+  }
   // Only for a get with a limit, which the value exceeds.
   virtual void OnTooLong(uint32_t index, size_t value_bytes) {
     OnNoValue(index, absl::ResourceExhaustedError(

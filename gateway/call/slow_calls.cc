@@ -32,6 +32,7 @@ std::vector<std::string> NameAndKeysOf(const Call& call) {
     add(SplitStoredKey(*call.state().written_key).second);
   } else if (call.has_kept_arguments()) {
     ForEachKeyOf(call, add);
+    for (const auto& queued : call.state().queue) ForEachKeyOf(*queued, add);
   }
   if (keys > kMaxLoggedKeys) {
     words.push_back(
@@ -47,17 +48,12 @@ void LogSlowCall(const Call& call, const std::string& address,
   SlowLog& log = call.facts().slow_log;
   const int64_t second = now_ns / 1'000'000'000;
   if (!call.state().has_run || log.IsFullIn(second)) return;
-  const SlowLog::Item item{
-      .unix_s = absl::ToUnixSeconds(absl::Now()),
-      .duration_us = (now_ns - call.state().ready_ns) / 1000,
-      .words = NameAndKeysOf(call),
-      .address = address,
-      .client_name = client_name};
-  std::vector<SlowLog::Item> items(1 + call.state().further_gets, item);
-  for (size_t i = 0; items.size() > 1 && i < items.size(); ++i) {
-    items[i].words = {"get", Abridged(call[i + 1], kMaxLoggedKeyBytes)};
-  }
-  log.Add(std::move(items), second);
+  SlowLog::Item item{.unix_s = absl::ToUnixSeconds(absl::Now()),
+                     .duration_us = (now_ns - call.state().ready_ns) / 1000,
+                     .words = NameAndKeysOf(call),
+                     .address = address,
+                     .client_name = client_name};
+  log.Add(std::move(item), second);
 }
 
 }  // namespace whale::gateway

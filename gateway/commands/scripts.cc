@@ -95,9 +95,7 @@ struct ScriptStep final : CommandStep {
   // Only a run can tell whether a script across groups is a renewal.
   bool MayBeRenewal() const {
     return effects.stop == Stop::kNotAtomic && !spans_groups &&
-           plan.may_write && !facts.refuses_cross_group &&
-           !(plan.is_one_group &&
-             plan.IsOneGroupIn(call.owner().keyspace().placement()));
+           plan.may_write && !IsInOneGroup();
   }
 
   void RunAsRenewal() {
@@ -116,7 +114,6 @@ struct ScriptStep final : CommandStep {
 
   void Fail(const absl::Status& status) override {
     if (!has_renewed()) return CommandStep::Fail(status);
-    call.AdmitCrossGroup();
     call.FinishWithError(absl::StrCat(
         "UNCERTAIN only some keys have their new TTL (",
         absl::StripPrefix(status.message(), "nothing was written: "), ")"));
@@ -129,14 +126,14 @@ struct ScriptStep final : CommandStep {
       return Fail(absl::AbortedError(
           "the script was refused when it ran again after a conflict"));
     }
-    if (has_renewed()) call.AdmitCrossGroup();
-    // Other commands of the pipeline may have overtaken a call that is not
-    // alone.
-    if (effects.stop == Stop::kListsKeys && call.runs_alone() &&
-        !spans_groups) {
+    // Later commands of the pipeline may have passed a call in a group's line.
+    if (effects.stop == Stop::kListsKeys && !spans_groups &&
+        call.state().line <= Lines::kCommonLine) {
       if (!call.AdmitCrossGroup()) {
         ++facts.refused_scripts;
-        return call.FinishWithError(kCrossGroupRefused);
+        call.reply().Error(kAllKeysRefused);
+        WarnOfStoppedScript(call, *script);
+        return call.Finish();
       }
       lists = std::make_unique<KeyLists>();
       spans_groups = true;
@@ -176,7 +173,6 @@ bool HasKeyCount(Call& call) {
 
 void StartScript(Call& call, std::shared_ptr<const Script> script) {
   if (call.draft() != nullptr) return Evaluate(call, *script, *call.draft());
-  if (script->may_list_keys && !call.session().RunAlone(call)) return;
   call.session().database()->executor().Start(
       std::make_unique<ScriptStep>(&call, std::move(script)));
 }
@@ -209,15 +205,11 @@ void StartIfKnown(Call& call, std::shared_ptr<const Script> script) {
 void RunEvalSha(Call& call) {
   if (!HasKeyCount(call)) return;
   auto script = call.facts().scripts.Find(call[1]);
-  // EXEC has fetched the scripts of its draft. A call that runs again, after
-  // later ones have started, cannot wait for those.
+  // EXEC has fetched the scripts of its draft, and a run has only known ones.
   if (script != nullptr || call.draft() != nullptr ||
-      !call.facts().shares_scripts ||
-      call.session().replies().calls().back().get() != &call) {
+      !call.facts().shares_scripts) {
     return StartIfKnown(call, std::move(script));
   }
-  // Else later writes of the pipeline would overtake the script.
-  if (!call.session().RunAlone(call)) return;
   call.KeepArguments();
   FetchScripts(call, call.arguments().subspan(1, 1), [&call] {
     StartIfKnown(call, call.facts().scripts.Find(call[1]));
@@ -291,10 +283,10 @@ void RunFunction(Call& call) {
 }
 
 constexpr Command kScripts[] = {
-    {"eval", -3, kUpdating | kScript | kCountsKeys,
+    {"eval", -3, kWrites | kScript | kCountsKeys,
      CountedKeysFrom(kFirstScriptKey), "scripting",
      "Runs a Lua script on keys of one group", &RunEval},
-    {"evalsha", -3, kUpdating | kScript | kCountsKeys,
+    {"evalsha", -3, kWrites | kScript | kCountsKeys,
      CountedKeysFrom(kFirstScriptKey), "scripting",
      "Runs a script by its SHA-1", &RunEvalSha},
     {"eval_ro", -3, kReads | kScript | kCountsKeys,

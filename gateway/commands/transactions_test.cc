@@ -179,7 +179,7 @@ TEST_F(TransactionsTest, CommandsAcrossGroupsAreCountedAndMayBeRefused) {
   store_.writes = 0;
   for (const std::string& line : across) {
     EXPECT_THAT(Say(line), StartsWith("-CROSSSLOT")) << line;
-    EXPECT_THAT(Exec({line}), StartsWith("-CROSSSLOT")) << line;
+    EXPECT_THAT(Exec({line}), StartsWith("*1\r\n-CROSSSLOT")) << line;
   }
   EXPECT_THAT(Exec({"set a 1", "set b 1"}), StartsWith("-CROSSSLOT"));
   EXPECT_EQ(store_.writes, 0);

@@ -8,10 +8,9 @@
 namespace whale::gateway {
 namespace {
 
-// Returns nullopt if the key stays as it is.
+// Returns nullopt if the key stays as it is. REQUIRES: the slot is changed.
 std::optional<Mutation> MutationOf(const std::string& key,
                                    const DraftKeys::Slot& slot) {
-  if (!slot.is_changed()) return std::nullopt;
   const Entry& entry = slot.entry();
   const bool was_absent =
       slot.use != KeyUse::kNothing && slot.read && !slot.read->exists();
@@ -133,10 +132,21 @@ bool DraftKeys::NeedsTombstone() const {
       slots_, [](const auto& slot) { return slot.second.came_and_went(); });
 }
 
-Batch DraftKeys::ToBatch(bool writes) const {
+Batch DraftKeys::ToBatch(bool writes, bool as_written) const {
+  std::vector<const std::pair<const std::string, Slot>*> changed;
+  changed.reserve(slots_.size());
+  for (const auto& entry : slots_) {
+    if (writes && entry.second.is_changed()) changed.push_back(&entry);
+  }
+  if (as_written) {
+    std::ranges::sort(changed, {}, [](const auto* entry) {
+      return entry->second.last_write;
+    });
+  }
   Batch batch{.conditions = watched_};
-  for (const auto& [key, slot] : slots_) {
-    const auto mutation = writes ? MutationOf(key, slot) : std::nullopt;
+  batch.mutations.reserve(changed.size());
+  for (const auto* const entry : changed) {
+    const auto mutation = MutationOf(entry->first, entry->second);
     if (mutation) batch.Add(*mutation);
   }
   AddChecksOfReads(&batch);

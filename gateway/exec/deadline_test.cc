@@ -82,7 +82,7 @@ TEST_F(OneDeadlineTest, PipelineBehindAStallFailsTogetherAndNeverRuns) {
   store_.writes = 0;
   Pass(4500);
   EXPECT_THAT(CodesOf(client),
-              testing::StartsWith("-UNCERTAIN -TRYAGAIN_ALONE"));
+              testing::StartsWith("-TRYAGAIN_ALONE -TRYAGAIN_ALONE"));
   EXPECT_THAT(CodesOf(client), EndsWith("-TRYAGAIN_ALONE +PONG -TRYAGAIN"));
   EXPECT_EQ(store_.writes, 0);
 
@@ -193,6 +193,7 @@ TEST_F(OneDeadlineTest, WhatMakesProgressMayTakeManyTimeouts) {
 class SentWriteTest : public OneDeadlineTest {
  protected:
   SentWriteTest() {
+    facts_.orders_by_group = true;  // else only one write is sent at a time
     shards_.stalled_prefix = "s";
     shards_.serves_reads = true;
   }
@@ -205,7 +206,7 @@ class SentWriteTest : public OneDeadlineTest {
 TEST_F(SentWriteTest, FailsOneTimeoutAfterTheLastEarlierReply) {
   for (const std::string write :
        {"hincrby s f 1", "sadd s m", "append s x", "incr s", "set s 1", "del s",
-        "expire s 9", "mset s 1 s2 2", "incrbyfloat s 1"}) {
+        "expire s 9", "mset s 1", "incrbyfloat s 1"}) {
     SCOPED_TRACE(write);
     store_.values.clear();
     shards_.stalled_writes = 0;

@@ -19,7 +19,7 @@ void Dispatch(Call& call) {
     }
     if (call.state().key_hashes.size() > 1 &&
         !call.owner().keyspace().has_groups()) {
-      return RunAcrossGroups(call);
+      return RunAcrossGroups(call, kGroupsRefused);
     }
   }
   RunAtomically(call);

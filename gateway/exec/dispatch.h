@@ -4,7 +4,7 @@
 //   and edits.h).
 // - Atomic: on drafts, by the executor (exec/executor.h).
 // - Across groups: key by key, if the keys are of several groups or do not fit
-//   into a batch. The gateway counts this, and may refuse it.
+//   into a batch. The gateway counts this, and by default refuses it.
 //
 // Thread-safety: as the call.
 #ifndef WHALE_GATEWAY_EXEC_DISPATCH_H_

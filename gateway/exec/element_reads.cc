@@ -61,16 +61,17 @@ void ReadWhole(const ElementReads::Reader& reader) {
 }
 
 void FinishWithoutValue(const ElementReads::Reader& reader,
-                        const absl::Status& status) {
+                        const absl::Status& status, uint64_t watermark) {
   if (!absl::IsNotFound(status))
     return reader.call->FinishWithError(AsReadFailure(status));
   reader.of_whole(*reader.call, Entry());
-  reader.call->FinishRead(/*is_hit=*/false);
+  reader.call->FinishRead(/*is_hit=*/false, ReadPlace::At(watermark));
 }
 
 // `first`: the position of the reader's names in the request.
 void FinishSelected(const ElementReads::Reader& reader,
-                    const wire::Selection& selection, size_t first) {
+                    const wire::Selection& selection, size_t first,
+                    uint64_t watermark) {
   Call& call = *reader.call;
   if (selection.type != reader.type) {
     call.reply().Error(kWrongType);
@@ -83,7 +84,7 @@ void FinishSelected(const ElementReads::Reader& reader,
     }
     reader.of_named(call, named);
   }
-  call.FinishRead(/*is_hit=*/true);
+  call.FinishRead(/*is_hit=*/true, ReadPlace::At(watermark));
 }
 
 }  // namespace
@@ -126,11 +127,16 @@ void ElementReads::OnValue(uint32_t index, const client::ValueView& found) {
     large_keys_.Add(KeyHintOf(*reader.call));
   reader.of_whole(*reader.call, Entry({.value = std::string(found.value),
                                        .typed = found.typed}));
-  reader.call->FinishRead(/*is_hit=*/true);
+  reader.call->FinishRead(/*is_hit=*/true, {found.version, found.watermark});
+}
+
+void ElementReads::OnAbsent(uint32_t index, const absl::Status& not_found,
+                            uint64_t watermark) {
+  FinishWithoutValue(TakeGet(index), not_found, watermark);
 }
 
 void ElementReads::OnNoValue(uint32_t index, const absl::Status& status) {
-  FinishWithoutValue(TakeGet(index), status);
+  TakeGet(index).call->FinishWithError(AsReadFailure(status));
 }
 
 void ElementReads::OnTooLong(uint32_t index, size_t /*value_bytes*/) {
@@ -179,29 +185,32 @@ void ElementReads::Send(ByKey::value_type* key, std::vector<Reader> readers) {
   const Reader oldest = std::ranges::min(readers, {}, &WaitsSinceNs);
   key->second.since_ns = WaitsSinceNs(oldest);
   const RequestScope scope = oldest.call->Requests();
-  store_->Select(key->first, names,
-                 [this, key, readers = std::move(readers)](
-                     const absl::StatusOr<std::string>& reply) {
-                   // It still counts as in flight, so the clients' next reads
-                   // wait together.
-                   const std::span<const Reader> left = Finish(readers, reply);
-                   std::deque<Reader>& waiting = key->second.waiting;
-                   waiting.insert(waiting.begin(), left.begin(), left.end());
-                   FailOverdueReaders(&waiting);
-                   if (!waiting.empty()) SendWaiting(key);
-                   if (--key->second.in_flight == 0)
-                     selects_.erase(selects_.find(key->first));
-                 });
+  store_->Select(
+      key->first, names,
+      [this, key, readers = std::move(readers)](
+          const absl::StatusOr<std::string>& reply, uint64_t watermark) {
+        // It still counts as in flight, so the clients' next reads
+        // wait together.
+        const std::span<const Reader> left = Finish(readers, reply, watermark);
+        std::deque<Reader>& waiting = key->second.waiting;
+        waiting.insert(waiting.begin(), left.begin(), left.end());
+        FailOverdueReaders(&waiting);
+        if (!waiting.empty()) SendWaiting(key);
+        if (--key->second.in_flight == 0)
+          selects_.erase(selects_.find(key->first));
+      });
 }
 
 std::span<const ElementReads::Reader> ElementReads::Finish(
-    std::span<const Reader> readers, const absl::StatusOr<std::string>& reply) {
+    std::span<const Reader> readers, const absl::StatusOr<std::string>& reply,
+    uint64_t watermark) {
   const absl::Status& status = reply.status();
   if (!status.ok() && !absl::IsOutOfRange(status) &&
       !absl::IsUnimplemented(status)) {
     if (absl::IsNotFound(status))
       large_keys_.Remove(KeyHintOf(*readers.front().call));
-    for (const Reader& reader : readers) FinishWithoutValue(reader, status);
+    for (const Reader& reader : readers)
+      FinishWithoutValue(reader, status, watermark);
     return {};
   }
   const std::optional<wire::Selection> selection =
@@ -218,7 +227,7 @@ std::span<const ElementReads::Reader> ElementReads::Finish(
     const Reader& reader = readers.front();
     const size_t end = first + NamesOf(*reader.call).size();
     if (end <= selection->values.size()) {
-      FinishSelected(reader, *selection, first);
+      FinishSelected(reader, *selection, first, watermark);
     } else if (first > 0) {
       break;
     } else {

@@ -70,6 +70,8 @@ class ElementReads final : private client::ReadSink {
   void Get(const Reader& reader);
   Reader TakeGet(uint32_t index);
   void OnValue(uint32_t index, const client::ValueView& found) override;
+  void OnAbsent(uint32_t index, const absl::Status& not_found,
+                uint64_t watermark) override;
   void OnNoValue(uint32_t index, const absl::Status& status) override;
   void OnTooLong(uint32_t index, size_t value_bytes) override;
 
@@ -78,7 +80,8 @@ class ElementReads final : private client::ReadSink {
   void Send(ByKey::value_type* key, std::vector<Reader> readers);
   // Returns those for which the reply had no space.
   std::span<const Reader> Finish(std::span<const Reader> readers,
-                                 const absl::StatusOr<std::string>& reply);
+                                 const absl::StatusOr<std::string>& reply,
+                                 uint64_t watermark);
 
   ClusterStore* const store_;
   Hints large_keys_;

@@ -214,7 +214,91 @@ TEST_F(GroupsTest, SplitDuringABatchPartsItsKeys) {
   EXPECT_EQ(facts_.cross_group_commands, 2U);
 }
 
+TEST_F(GroupsTest, TwentyThousandKeysOrCommandsAreAtomic) {
+  facts_.refuses_cross_group = true;
+  facts_.script_timeout = absl::Minutes(2);
+  constexpr int kKeys = 20'000;
+  std::vector<std::string> mset = {"mset"};
+  std::vector<std::string> keys;
+  std::string transaction = "multi\n";
+  for (int i = 0; i < kKeys; ++i) {
+    keys.push_back(absl::StrCat("user:", i));
+    mset.insert(mset.end(), {keys.back(), "1"});
+    absl::StrAppend(&transaction, "incr ", keys.back(), "\n");
+  }
+  const auto on_all = [&](std::vector<std::string> words) {
+    words.insert(words.end(), keys.begin(), keys.end());
+    return Do(words);
+  };
+  EXPECT_EQ(Do(mset), "+OK\r\n");
+  Send(transaction + "exec\n");
+  EXPECT_THAT(Receive(), HasSubstr("*20000\r\n:2\r\n"));
+  EXPECT_EQ(
+      on_all({"eval", "for _, k in ipairs(KEYS) do redis.call('incr', k) end",
+              "20000"}),
+      "$-1\r\n");
+  EXPECT_THAT(on_all({"mget"}), StartsWith("*20000\r\n$1\r\n3\r\n"));
+  EXPECT_EQ(on_all({"exists"}), ":20000\r\n");
+  EXPECT_EQ(on_all({"watch"}), "+OK\r\n");
+  EXPECT_EQ(Exec({"set other 1"}), "*1\r\n+OK\r\n");
+  EXPECT_EQ(on_all({"del"}), ":20000\r\n");
+  EXPECT_EQ(store_.batches, 5);
+}
+
+TEST_F(GroupsTest, DelOfManyLongValuesIsAtomic) {
+  facts_.refuses_cross_group = true;
+  std::vector<std::string> del = {"del"};
+  for (int i = 0; i < 20; ++i) {
+    del.push_back(absl::StrCat(i));
+    store_.values[del.back()] = {std::string(kMaxValueBytes, 'v'),
+                                 ++store_.last_version};
+  }
+  EXPECT_EQ(Do(del), ":20\r\n");
+}
+
+TEST_F(GroupsTest, TransactionOfOneCommandRunsAsThatCommand) {
+  facts_.refuses_cross_group = true;
+  Say("set a 1");
+  EXPECT_EQ(Exec({"keys *"}), "*1\r\n*1\r\n$1\r\na\r\n");
+  EXPECT_EQ(Exec({"dbsize"}), "*1\r\n:1\r\n");
+  EXPECT_THAT(Exec({"info server"}), StartsWith("*1\r\n$"));
+}
+
+TEST_F(GroupsTest, RefusalNamesItsCauseAndItsFix) {
+  facts_.refuses_cross_group = true;
+  const std::string half(kMaxValueBytes / 2, 'v');
+  const auto names = [](const char* cause) {
+    return testing::AllOf(StartsWith("-CROSSSLOT"), HasSubstr(cause),
+                          HasSubstr("pipeline(transaction=False)"));
+  };
+  EXPECT_THAT(Exec({"set a " + half, "set b " + half}), names("4 MiB"));
+  EXPECT_THAT(Exec({"set a 1", "dbsize"}), names("all keys"));
+  store_.groups = {.shards = 2, .key_tags = true};
+  EXPECT_THAT(Exec({"set {t}a " + half, "set {t}b " + half}), names("4 MiB"));
+  EXPECT_THAT(Exec({"set a 1", "set b 1"}), names("{tag}"));
+  EXPECT_THAT(Say("del a b"), names("{tag}"));
+  EXPECT_EQ(store_.writes, 0);
+}
+
+TEST_F(GroupsTest, ScriptMayDeclareAKeyThatItNeverUses) {
+  for (const uint32_t shards : {1, 3}) {
+    store_.groups = {.shards = shards};
+    store_.values.clear();
+    const std::string count =
+        Encode({"eval", "return redis.call('incr', KEYS[1] .. KEYS[2])", "2",
+                "", "n"});
+    Send(count + count + "multi\n" + count + count + "exec\n");
+    EXPECT_EQ(Receive(),
+              ":1\r\n:2\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:3\r\n:4\r\n");
+    EXPECT_EQ(Do({"eval", "return #KEYS[1]", "1", std::string(5000, 'k')}),
+              ":5000\r\n");
+    EXPECT_THAT(Do({"eval", "return redis.call('incr', KEYS[1])", "1", ""}),
+                HasSubstr("the key has 0 bytes"));
+  }
+}
+
 TEST_F(GroupsTest, AboveTheLimitsOfABatchIsAsAcrossGroups) {
+  store_.max_entries = kMaxBatchEntries;
   const std::string half(kMaxValueBytes / 2, 'v');
   EXPECT_EQ(Do({"mset", "a", half, "b", half}), "+OK\r\n");
   EXPECT_EQ(Exec({"append a x", "append b x"}),
@@ -225,7 +309,7 @@ TEST_F(GroupsTest, AboveTheLimitsOfABatchIsAsAcrossGroups) {
   EXPECT_EQ(facts_.cross_group_commands, 3U);
 
   store_.writes = 0;
-  constexpr char kLimits[] = "-ERR an atomic step on several keys has at most";
+  constexpr char kLimits[] = "-ERR an atomic step on several keys may read";
   Say("watch a");
   EXPECT_THAT(Exec({"append a x", "append b x"}), StartsWith(kLimits));
   EXPECT_THAT(

@@ -17,6 +17,9 @@ constexpr size_t kKeptWaiters = 16;
 // So no other key inherits an overload.
 static_assert(kKeptWaiters < KeyOverload::kMinClients);
 
+// The keys of one shard have similar hashes, and clients can choose them.
+size_t Spread(uint64_t key_hash) { return absl::Hash<uint64_t>()(key_hash); }
+
 }  // namespace
 
 std::pair<KeyQueue*, bool> KeyQueues::Open(const Call& call,
@@ -27,16 +30,21 @@ std::pair<KeyQueue*, bool> KeyQueues::Open(const Call& call,
   return OpenStored(stored, HashKey(stored));
 }
 
+std::unique_ptr<KeyQueue>* KeyQueues::LinkTo(std::string_view key,
+                                             size_t hash) {
+  std::unique_ptr<KeyQueue>* link = &BucketOf(hash);
+  while (*link != nullptr && ((*link)->hash != hash || (*link)->key != key)) {
+    link = &(*link)->next;
+  }
+  return link;
+}
+
 std::pair<KeyQueue*, bool> KeyQueues::OpenStored(std::string_view key,
                                                  uint64_t key_hash) {
   if (count_ == buckets_.size()) Rehash(2 * count_);
-  // The keys of one shard have similar hashes, and clients can choose them.
-  const size_t hash = absl::Hash<uint64_t>()(key_hash);
-  std::unique_ptr<KeyQueue>* link = &BucketOf(hash);
-  for (; *link != nullptr; link = &(*link)->next) {
-    if ((*link)->hash == hash && (*link)->key == key)
-      return {link->get(), false};
-  }
+  const size_t hash = Spread(key_hash);
+  std::unique_ptr<KeyQueue>* const link = LinkTo(key, hash);
+  if (*link != nullptr) return {link->get(), false};
   if (spare_.empty()) spare_.push_back(std::make_unique<KeyQueue>());
   link->swap(spare_.back());
   spare_.pop_back();
@@ -83,7 +91,7 @@ void KeyQueues::Join(Step& step) {
   const auto& keys = step.plan.keys;
   const bool joins_all =
       step.plan.may_write && !step.spans_groups &&
-      keys.size() <= kMaxBatchEntries &&
+      keys.size() <= step.max_entries &&
       std::ranges::any_of(keys, [](const auto& key) { return key.second; });
   const auto join = [this, &step](const std::string& key) {
     step.queues.push_back(OpenStored(key, HashKey(key)).first);
@@ -92,9 +100,14 @@ void KeyQueues::Join(Step& step) {
   step.queues.clear();
   if (joins_all) {
     for (const auto& [key, needs_value] : keys) join(key);
+  } else if (step.is_pipeline && step.plan.may_write && !empty()) {
+    // Pipelined SETs would otherwise spoil every try of a step that waits here.
+    for (const auto& [key, needs_value] : keys) {
+      if (*LinkTo(key, Spread(HashKey(key))) != nullptr) join(key);
+    }
   }
   for (const std::string& key : step.contended) {
-    if (!joins_all || !keys.contains(key)) join(key);
+    if (std::ranges::count(step.queues, key, &KeyQueue::key) == 0) join(key);
   }
   if (!step.queues.empty()) MarkDue(step.queues.front());
 }

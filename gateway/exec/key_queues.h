@@ -74,6 +74,8 @@ class KeyQueues {
  private:
   static constexpr size_t kMinBuckets = 4096;
 
+  // The link is null if the key has no queue.
+  std::unique_ptr<KeyQueue>* LinkTo(std::string_view key, size_t hash);
   // `key_hash`: its HashKey.
   std::pair<KeyQueue*, bool> OpenStored(std::string_view key,
                                         uint64_t key_hash);

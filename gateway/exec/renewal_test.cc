@@ -50,7 +50,7 @@ TEST_F(RenewalTest, EachKeyIsExtendedOnceDespiteConflicts) {
   EXPECT_EQ(OnBoth(kExtend), ":2\r\n");
   EXPECT_EQ(Ttls(), ":110\r\n:110\r\n");
   EXPECT_EQ(store_.writes, 5);
-  EXPECT_EQ(facts_.cross_group_commands, 1u);
+  EXPECT_EQ(facts_.cross_group_commands, 0u);
   EXPECT_EQ(facts_.refused_scripts, 0u);
 }
 
@@ -99,15 +99,11 @@ TEST_F(RenewalTest, AllOtherScriptsAreRefusedAndCounted) {
   EXPECT_THAT(Say("info stats"), HasSubstr("refused_scripts:7\r"));
 }
 
-TEST_F(RenewalTest, ScriptsPublishOnlyWhereRenewalsRun) {
-  const std::string publish = "return redis.call('PUBLISH', 'free', 0)";
-  EXPECT_EQ(Do({"eval", publish, "0"}), ":0\r\n");
+TEST_F(RenewalTest, LocksWorkAlthoughCommandsAcrossGroupsAreRefused) {
   facts_.refuses_cross_group = true;
-  EXPECT_THAT(OnBoth(kExtend), StartsWith("-CROSSSLOT"));
-  EXPECT_THAT(Do({"eval", publish, "0"}), HasSubstr("no channels"));
-  store_.groups = {.shards = 1};
   EXPECT_EQ(OnBoth(kExtend), ":2\r\n");
-  EXPECT_EQ(Do({"eval", publish, "0"}), ":0\r\n");
+  EXPECT_EQ(Do({"eval", "return redis.call('PUBLISH', 'free', 0)", "0"}),
+            ":0\r\n");
 }
 
 }  // namespace

@@ -59,13 +59,10 @@ bool IsForScripts(const Command& command) {
          command.name == "time";
 }
 
-// Lock libraries publish a release. Where their renewals are refused, the error
-// is what keeps programs from relying on such locks.
+// Lock libraries publish a release.
 bool PublishesToNobody(const Context& context) {
   return context.words.size() == 3 &&
-         absl::EqualsIgnoreCase(std::string(context.words[0]), "publish") &&
-         (!context.draft->facts().refuses_cross_group ||
-          context.draft->has_one_group());
+         absl::EqualsIgnoreCase(std::string(context.words[0]), "publish");
 }
 
 // Runs the context's words, and leaves their reply in it. Calls no Lua.

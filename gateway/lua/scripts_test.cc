@@ -149,6 +149,7 @@ TEST_F(ScriptsTest, ErrorNamesItsLineAndKeepsEarlierWrites) {
 }
 
 TEST_F(ScriptsTest, SecondKeyIsRefusedAndNothingIsWritten) {
+  facts_.orders_by_group = true;  // so a listing must be known in advance
   ExpectLimit(
       "CROSSSLOT",
       {"redis.pcall('get', 'other')", "redis.pcall('rename', 'k', 'other')",

@@ -24,8 +24,7 @@ enum CommandFlag : uint32_t {
   kExclusive = 1 << 3,
   // Is not queued by MULTI.
   kAtOnce = 1 << 4,
-  // Writes one key through the executor. Such commands need not wait for each
-  // other, because that keeps their order.
+  // Writes one key through the executor, which keeps the order of that key.
   kUpdating = 1 << 5 | kWrites,
   // Runs a script.
   kScript = 1 << 6,
@@ -57,11 +56,6 @@ inline constexpr std::string_view kPatternTooLong =
 
 inline constexpr std::string_view kValueTooLong =
     "ERR string exceeds maximum allowed size (4 MiB)";
-
-inline constexpr std::string_view kCrossGroupRefused =
-    "CROSSSLOT this would not be atomic, because its keys are of several "
-    "groups or do not fit into a batch; the gateway runs with --cross-group "
-    "refuse";
 
 // Which arguments of a command are keys. Argument 0 is the command's name.
 struct KeyShape {

@@ -191,24 +191,6 @@ bool RequestParser::TakeWholeArray() {
   return true;
 }
 
-WHALE_INLINE std::string_view RequestParser::TakeAnother(
-    std::string_view name) {
-  constexpr int64_t kMaxBytes = 512;
-  const char* next = at(position_);
-  const char* const end = at(end_);
-  if (!is_delivered_ || end - next < 20 ||
-      std::memcmp(next, "*2\r\n$3\r\n", 8) != 0 ||
-      std::memcmp(next + 8, name.data(), 3) != 0 ||
-      std::memcmp(next + 11, "\r\n$", 3) != 0) {
-    return {};
-  }
-  next += 13;
-  const int64_t length = ReadShortNumber(&next, end);
-  if (length <= 0 || length > kMaxBytes || end - next < length + 2) return {};
-  position_ = next + length + 2 - at(0);
-  return {next, static_cast<size_t>(length)};
-}
-
 RequestParser::Step RequestParser::BeginRequest() {
   begin_ = position_;
   if (begin_ == end_) return Step::kIncomplete;

@@ -49,10 +49,6 @@ class RequestParser {
   void SwapArguments(std::vector<std::string_view>* empty) {
     arguments_.swap(*empty);
   }
-  // Takes the next request if it has come whole, and is `name` with a short
-  // argument. Returns that argument, which is valid as long as those of the
-  // last kRequest; else nothing. REQUIRES: the name has three letters.
-  std::string_view TakeAnother(std::string_view name);
   // Returns true if Next would have nothing to do.
   bool is_drained() const {
     return position_ == end_ && !is_delivered_ && error_.empty();

@@ -115,7 +115,7 @@ class Worker {
   void LimitMemory();
   // Returns what it has held; 0 if no connection is open.
   size_t CutOffLargest();
-  // Splits slow runs of GETs, and reads what waits behind slow commands.
+  // Reads what waits behind slow commands.
   void HelpSlowPipelines(int64_t now_ns);
   size_t MaxAheadBytesOf(const Connection& connection, int64_t now_ns) const;
   void Remove(Connection* connection);

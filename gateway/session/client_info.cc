@@ -57,8 +57,7 @@ std::string DescribeClient(Session& session) {
   return absl::StrCat(
       RedisFields(session, session.selected(), ActivityOf(session)),
       " tot-cmds=", session.usage().commands,
-      " running=", session.replies().running() + session.replies().joined(),
-      "\n");
+      " running=", session.replies().running(), "\n");
 }
 
 // Without the last fields of DescribeClient, because go-redis fails on those

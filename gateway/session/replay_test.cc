@@ -51,7 +51,7 @@ TEST_F(ReplayTest, OtherCommandsGainNoConflict) {
     Count("n", 100);
     EXPECT_THAT(Exec({"set n 1", "get n", write, "set other 1"}),
                 EndsWith("+OK\r\n"));
-    EXPECT_EQ(store_.writes, 3) << write;
+    EXPECT_EQ(store_.writes, 2) << write;
   }
 }
 
@@ -102,19 +102,20 @@ TEST_F(ReplayTest, SetsOfAGroupShareABatchAndKeepOrderAndReplies) {
               "psetex {t}b 9000 1", "set z 1", "set {t}d 1", "set {t}d 2 nx"}),
         "*7\r\n+OK\r\n-ERR invalid expire time in 'setex' "
         "command\r\n+OK\r\n+OK\r\n+OK\r\n+OK\r\n$-1\r\n");
-    EXPECT_EQ(order, "cabzdd");
-    EXPECT_EQ(store_.batches, merges ? 1 : 0);
+    EXPECT_EQ(order, merges ? "cabzd" : "cabzdd");
+    EXPECT_EQ(store_.batches, 1);
   }
 }
 
 TEST_F(ReplayTest, SetsBeyondOneBatchTakeAFew) {
   store_.groups = {.shards = 1};
+  store_.max_entries = kMaxBatchEntries;
   std::vector<std::string> sets(4200);
   for (size_t i = 0; i < sets.size(); ++i)
     sets[i] = absl::StrCat("set k", i, " v");
   EXPECT_EQ(std::ranges::count(Exec(sets), '+'), 4200);
   EXPECT_EQ(store_.values.size(), 4200u);
-  EXPECT_EQ(store_.batches, 9);
+  EXPECT_EQ(store_.batches, 5);
 }
 
 TEST_F(ReplayTest, SharedSetsFailAsSingleOnesUnlessTheyAreUncertain) {
@@ -124,7 +125,8 @@ TEST_F(ReplayTest, SharedSetsFailAsSingleOnesUnlessTheyAreUncertain) {
   EXPECT_THAT(Exec(sets),
               HasSubstr("-UNCERTAIN x\r\n-UNCERTAIN x\r\n-TRYAGAIN skipped"));
   store_.next_write_answer = absl::UnavailableError("x");
-  EXPECT_THAT(Exec(sets), HasSubstr("*3\r\n-TRYAGAIN x\r\n-TRYAGAIN skipped"));
+  EXPECT_THAT(Exec(sets),
+              HasSubstr("*3\r\n-TRYAGAIN_ALONE x\r\n-TRYAGAIN skipped"));
   store_.before_write = [this](const std::string& key) {
     if (key == "{t}b")
       store_.next_write_answer = absl::ResourceExhaustedError("x");

@@ -86,7 +86,7 @@ TEST_F(RetriesTest, GivingUpRepliesToEachCommandThatHasStarted) {
   store_.RunOne();
   session_->GiveUp();
   EXPECT_TRUE(session_->is_over());
-  EXPECT_EQ(CodesOf(Receive()), "+PONG -UNCERTAIN :1 -UNCERTAIN");
+  EXPECT_EQ(CodesOf(Receive()), "+PONG :1 -UNCERTAIN -UNCERTAIN");
   EXPECT_FALSE(store_.values.contains("c"));
 }
 

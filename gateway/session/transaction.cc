@@ -20,14 +20,14 @@ bool Transaction::Add(std::unique_ptr<Call> call, size_t bytes) {
 }
 
 void Transaction::Discard() {
-  queue_.clear();
+  QueuedCalls().swap(queue_);
   if (replay_.empty()) bytes_ = 0;
   is_queuing_ = is_command_refused_ = false;
   Unwatch();
 }
 
 void Transaction::Watch(Condition unchanged) {
-  if (watched_.size() > kMaxBatchEntries) return;
+  if (watches_too_much()) return;
   if (!watched_keys_.insert(unchanged.key).second) return;
   watched_bytes_ += 2 * unchanged.key.size();
   watched_.push_back(std::move(unchanged));
@@ -57,15 +57,19 @@ std::string_view Transaction::WhyAborted() const {
 
 void Transaction::Execute(QueuedCalls calls) {
   replay_ = std::move(calls);
+  std::ranges::reverse(replay_);
   writes_left_ = std::ranges::count_if(replay_, [](const auto& call) {
     return (call->command().flags & kWrites) != 0;
   });
 }
 
 std::unique_ptr<Call> Transaction::TakeNext() {
-  std::unique_ptr<Call> call = std::move(replay_.front());
-  replay_.pop_front();
-  if (replay_.empty()) bytes_ = 0;
+  std::unique_ptr<Call> call = std::move(replay_.back());
+  replay_.pop_back();
+  if (replay_.empty()) {
+    bytes_ = 0;
+    replay_.shrink_to_fit();
+  }
   return call;
 }
 

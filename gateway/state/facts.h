@@ -61,7 +61,7 @@ struct Facts {
   // A client's further commands wait while it has this many unread bytes.
   size_t max_reply_bytes = 1 << 20;
   bool refuses_cross_group = false;
-  bool orders_by_group = false;  // see session/barriers.h
+  bool orders_by_group = false;  // see session/lines.h
   uint32_t bulk_multi = 0;       // see session/replay.h
   bool merges_writes = true;     // that wait for the same key
   bool shares_scripts = false;

@@ -4,16 +4,14 @@
 
 namespace whale::gateway {
 
-void SlowLog::Add(std::vector<Item> items, int64_t second) {
+void SlowLog::Add(Item item, int64_t second) {
   const std::lock_guard lock(mutex_);
   if (std::exchange(second_, second) != second) added_in_second_ = 0;
-  for (Item& item : items) {
-    if (IsFullIn(second)) return;
-    if (++added_in_second_ >= kMaxEntries) full_second_ = second;
-    item.id = next_id_++;
-    items_.push_front(std::move(item));
-    if (items_.size() > kMaxEntries) items_.pop_back();
-  }
+  if (IsFullIn(second)) return;
+  if (++added_in_second_ >= kMaxEntries) full_second_ = second;
+  item.id = next_id_++;
+  items_.push_front(std::move(item));
+  if (items_.size() > kMaxEntries) items_.pop_back();
 }
 
 std::deque<SlowLog::Item> SlowLog::Items() const {

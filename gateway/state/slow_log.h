@@ -30,8 +30,8 @@ class SlowLog {
   };
 
   bool IsFullIn(int64_t second) const { return second <= full_second_; }
-  // Gives them their ids.
-  void Add(std::vector<Item> items, int64_t second);
+  // Gives it its id.
+  void Add(Item item, int64_t second);
   // The newest first.
   std::deque<Item> Items() const;
   void Reset();

@@ -83,7 +83,7 @@ class RandomPipelines {
 
  private:
   void AddCommand();
-  void AddReadsOfOneKey();
+  void AddReads();
   // `key`: the only one; empty: any.
   void AddTransaction(const std::string& key, bool is_watched);
   void AddWatchedTransaction();

@@ -4,8 +4,8 @@
 //
 // The order must keep what docs/redis.md promises:
 //   - A command follows all commands whose reply came before it was sent.
-//   - Commands of one client keep their order if they share a key, unless both
-//     are the same reading command. Also if one is on all keys or is a barrier.
+//   - Commands of one client keep their order, unless a flag of the gateway
+//     lets those of different groups pass each other.
 //   - A command with OOM, TRYAGAIN or NOPERM has no effect.
 //   - A command on one key with UNCERTAIN takes effect at any later time, or
 //     never. The keys of other uncertain commands are not judged.
@@ -26,7 +26,7 @@ struct Observed {
   Words command;
   int database = 0;
   bool is_in_exec = false;
-  bool is_barrier = false;
+  std::string group;  // whose order alone it keeps; empty: that of all
   std::string reply;  // empty: the client has left, and the command has run
   int64_t sent_at = 0;
   int64_t replied_at = INT64_MAX;

@@ -16,12 +16,12 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "common/prng.h"
-#include "gateway/store/store.h"
 #include "gateway/testing/memory_store.h"
+#include "gateway/testing/test_store.h"
 
 namespace whale::gateway {
 
-class ShuffledStore final : public ClusterStore {
+class ShuffledStore final : public TestStore {
  public:
   explicit ShuffledStore(Prng* random) : random_(random) {}
 
@@ -42,10 +42,23 @@ class ShuffledStore final : public ClusterStore {
             auto answer) { memory.Edit(key, edits, std::move(answer)); });
   }
   void Select(std::string_view key, std::string_view names,
-              BytesDone done) override {
-    Add(std::move(done),
-        [this, key = std::string(key), names = std::string(names)](
-            auto answer) { memory.Select(key, names, std::move(answer)); });
+              SelectDone done) override {
+    using Result =
+        absl::StatusOr<std::pair<absl::StatusOr<std::string>, uint64_t>>;
+    using Done = absl::AnyInvocable<void(Result)>;
+    Add(Done([done = std::move(done)](const Result& result) mutable {
+          if (!result.ok()) return done(result.status(), /*watermark=*/0);
+          done(result->first, result->second);
+        }),
+        [this, key = std::string(key),
+         names = std::string(names)](Done answer) {
+          memory.Select(key, names,
+                        [answer = std::move(answer)](
+                            const absl::StatusOr<std::string>& reply,
+                            uint64_t watermark) mutable {
+                          answer(std::pair(reply, watermark));
+                        });
+        });
   }
   void ListKeys(const ListOptions& options, Client::ListDone done) override {
     Add(std::move(done), [this, options](auto answer) {

@@ -205,7 +205,7 @@ class RedisTest(unittest.TestCase):
         with self.assertRaisesRegex(redis.ResponseError, "time limit of 100ms"):
             redis.Redis(port=BASE_PORT + 4).eval(
                 "redis.call('del', KEYS[1]) while true do end", 1, "hot")
-        with self.assertRaisesRegex(redis.ResponseError, "--cross-group refuse"):
+        with self.assertRaisesRegex(redis.ResponseError, "--cross-group allow"):
             strict.delete("hot", "cold")
         self.assertEqual(self.client.getdel("hot"), b"600")
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))

@@ -150,13 +150,13 @@ void RegisterRedis(Program& program) {
       "allow runs and counts them, refuse replies CROSSSLOT");
   AddChoice(&options, "pipeline-order", "connection", "group",
             &gateway.orders_by_group,
-            "a script or EXEC keeps its place among all commands of its "
-            "connection, or "
-            "only among those of its group of keys, which is faster");
+            "a command keeps its place among all commands of its connection, "
+            "or only among those of its group of keys, which is faster with "
+            "several shards");
   options.AddCount(
       "bulk-multi", &gateway.bulk_multi,
       "a MULTI of N commands or more that cannot be atomic keeps only the "
-      "order of each key, and its last write waits for all others; 0: never");
+      "order of each group, and its last write waits for all others; 0: never");
   options.AddFlag("no-merge-writes", &gateway.keeps_writes_apart,
                   "store each write by itself, so that watches see every value "
                   "of a hot key; this slows such keys down");

@@ -1,0 +1,55 @@
+// The base of stores for tests. It derives the reads that share requests in a
+// real cluster from Observe.
+#ifndef WHALE_GATEWAY_TESTING_TEST_STORE_H_
+#define WHALE_GATEWAY_TESTING_TEST_STORE_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "gateway/store/store.h"
+
+namespace whale::gateway {
+
+class TestStore : public ClusterStore {
+ public:
+  void GetInto(std::string_view key, client::ReadSink* sink, uint32_t index,
+               size_t max_bytes) override {
+    Observe(key, [=](const absl::StatusOr<Observation>& read) {
+      if (!read.ok()) return sink->OnNoValue(index, read.status());
+      if (!read->found) {
+        return sink->OnAbsent(index, absl::NotFoundError("absent"),
+                              read->watermark);
+      }
+      const ReadResult& found = *read->found;
+      if (max_bytes != kAnyLength && found.value.size() > max_bytes) {
+        return sink->OnTooLong(index, found.value.size());
+      }
+      client::ValueView view{.value = found.value,
+                             .version = found.version,
+                             .typed = found.typed,
+                             .watermark = read->watermark};
+      if (found.lifetime != absl::InfiniteDuration()) {
+        view.lifetime_ms = absl::ToInt64Milliseconds(found.lifetime);
+        view.expires_ms = absl::ToUnixMillis(found.expires);
+      }
+      sink->OnValue(index, view);
+    });
+  }
+  void ObserveShort(std::string key, size_t max_bytes,
+                    Client::ObserveDone done) override {
+    Observe(key, [max_bytes, done = std::move(done)](
+                     absl::StatusOr<Observation> read) mutable {
+      if (read.ok() && read->found && read->found->value.size() > max_bytes) {
+        return done(TooLong(read->unchanged.key));
+      }
+      done(std::move(read));
+    });
+  }
+};
+
+}  // namespace whale::gateway
+
+#endif  // WHALE_GATEWAY_TESTING_TEST_STORE_H_
