@@ -44,5 +44,7 @@ whale status --wait-whole
 compose down
 compose up --detach --no-build
 [[ $(whale get greeting) == hello && $(whale get other) == value ]]
+refusal=$(podman exec deploy_coordinator_1 env -u WHALE_TOKEN_FILE whale get greeting 2>&1 || true)
+[[ $refusal == *"token is needed"* ]]
 curl --silent --fail --noproxy '*' http://127.0.0.1:7409/healthz
 echo "passed"

@@ -6,7 +6,8 @@
 Each container becomes DIR/run/NAME, which runs the container's command with its
 environment. What the container mounts is in DIR: DIR/data/NAME for volumes,
 DIR/config for configurations, and DIR/NAME for secrets. A readiness probe becomes
-DIR/ready/NAME, with port and path.
+DIR/ready/NAME, with port and path. For Compose, DIR/run/NAME.exec runs its arguments
+with the container's environment.
 """
 import os
 import re
@@ -31,13 +32,13 @@ class Script:
             text = text.replace(path, self.paths[path])
         return text
 
-    def write(self):
+    def write(self, arguments=""):
         for path in self.paths.values():
             os.makedirs(path, exist_ok=True)
         lines = ["#!/bin/sh"]
         for name, value in self.environment.items():
             lines.append(f"export {name}={shlex.quote(self.local(value))}")
-        lines.append("exec " + shlex.join(map(self.local, self.words)))
+        lines.append("exec " + shlex.join(map(self.local, self.words)) + arguments)
         write(self.directory, "run", self.name, "\n".join(lines) + "\n")
 
 
@@ -53,15 +54,20 @@ def compose(file, directory):
     for name, service in file["services"].items():
         script = Script(directory, name)
         for volume in service["volumes"]:
-            source, path = volume.split(":")
+            source, path = volume.removesuffix(":ro").split(":")
             assert source in file["volumes"], source
             script.mount(path, "data", source)
         assert all(network in file["networks"] for network in service["networks"])
         # With "on-failure", Docker does not start a container after a reboot.
         assert service["restart"] == "unless-stopped", name
         script.environment = service["environment"]
-        script.words = ["whale", *shlex.split(service["command"])]
+        words = [*service.get("entrypoint", ["whale"]), *shlex.split(service["command"])]
+        # Compose would replace a single $ by a variable of the host.
+        assert not any("$" in word.replace("$$", "") for word in words), name
+        script.words = [word.replace("$$", "$") for word in words]
         script.write()
+        script.name, script.words = f"{name}.exec", ["env"]
+        script.write(' "$@"')
 
 
 def environment(container, pod, index):
