@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # What install_access.sh does to this host's etcd member.
 
-etcd_setting() { sed -n "s/^ETCD_$1=//p" /etc/default/etcd | tail -n 1 | tr -d "\"'"; }
+etcd_setting() { sed -n "s/^ETCD_$1=//p" "${2-/etc/default/etcd}" | tail -n 1 | tr -d "\"'"; } # KEY [FILE]
 etcd_has_data() { [ -e /etc/default/etcd ] && [ -d "$(etcd_setting DATA_DIR)/member/wal" ]; }
 
 use_etcdctl() {
