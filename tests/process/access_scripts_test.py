@@ -129,10 +129,10 @@ class AccessTest(FirstDayTest):
         self.assertEqual(re.findall("(?m)^#.*", text("etc/tokens")), [f"# name={long}"])
 
     def test_added_machines_get_their_names_and_only_their_secrets(self) -> None:
-        for change in "--add-host four", "--add-gateway gate", "--add-host four":
+        for change in "--add-host four", "--add-gateway gate --open-http", "--add-host four":
             make(f"{change} --tokens-from etc access")
-        self.assertEqual(settings("access/four")["serve"],
-                         settings("etc")["serve"] | {"id": 4, "fabric-advertise": "four"})
+        self.assertEqual(settings("access/four")["serve"], settings("etc")["serve"] | {
+            "id": 4, "fabric-advertise": "four", "http-host": "0.0.0.0"})
         for name in "four", "gate":
             install(f"access/{name}", name)
             verify("etc", name, "-verify_hostname", name)
@@ -252,7 +252,6 @@ class AccessTest(FirstDayTest):
         for file in contents(".", "whale.toml"):
             edit(file, "metrics-.*|.*gateway.token.*", "")
             edit(file, ', "host3:6379"', "")
-            edit(file, "http-host.*", 'http-host = "127.0.0.1"')
         edit("etc/whale.toml", '127.0.0.1(?="\nhttp-port = 7410)', "10.0.0.1")
         first = roles()
         make("--renew access")
@@ -260,7 +259,7 @@ class AccessTest(FirstDayTest):
         self.assertEqual(roles(), first)
         self.assertFalse(Path("etc/gateway.env").exists())
         make("--update --pool-bytes 2GiB --first-version 77 access")
-        self.assertIn("[serve] http-host was edited", install())
+        self.assertEqual(install(), "")
         expected["serve"] |= {"http-host": "10.0.0.1", "pool-bytes": "2GiB"}
         expected["coordinator"]["first-version"] = "77"
         self.assertEqual(settings("etc"), expected)

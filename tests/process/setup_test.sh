@@ -103,9 +103,17 @@ shell_on 1 'cmp renewed/ca.pem /etc/whale/ca.pem; grep -q 777 /etc/whale/whale.t
 [[ $(shell_on 1 'pgrep -x etcd') != "$etcd_pid" ]] || fail "etcd has not read the new CA"
 until_ok "root on a host cannot read" shell_on 1 'whale get greeting --config /etc/whale/client.toml'
 until_ok "cron could not read" shell_on 4 'cd application; whale get greeting --config client.toml'
-for target in host{1,2,3}:{7408,7409,7410}; do
-  until_ok "no metrics at $target" on 4 curl --noproxy '*' -sfo /dev/null "http://$target/metrics"
+scrape() { on "$1" curl --noproxy '*' -sfo /dev/null "http://$2/metrics"; } # FROM_HOST TARGET
+for host in 1 2 3; do
+  for http_port in 7408 7409 7410; do
+    until_ok "no metrics at port $http_port of host $host" scrape $host 127.0.0.1:$http_port
+    ! scrape 4 host$host:$http_port || fail "port $http_port of host $host is open"
+  done
 done
+# The reboots below take the place of the manual's restarts. The other hosts' etcd gets the
+# renewed CA with this, and may ask for a repeat.
+shell_on 4 '/usr/share/whale/make_access.sh --open-http access' || fail "the ports are not opened"
+until_ok "the open ports are not installed" shell_on 4 '/usr/share/whale/push_access.sh access'
 
 for host in 1 2 3; do
   stop -KILL "host$host" 2>/dev/null
@@ -114,5 +122,8 @@ for host in 1 2 3; do
   until_ok "host $host does not come back" has_members 3
   until_ok "host $host does not count" client status --check-host-loss
 done
+mapfile -t targets < <(grep -o 'host[0-9]:[0-9]*' "$disks/4/home/access/prometheus.yml")
+[[ ${#targets[@]} == 9 ]] || fail "prometheus.yml has the targets ${targets[*]}"
+for target in "${targets[@]}"; do until_ok "no metrics at $target" scrape 4 "$target"; done
 for key in greeting key-{1,2,3}; do client get "$key" >/dev/null || fail "$key is lost"; done
 echo "passed"
