@@ -4,17 +4,17 @@
 
    One put is watched, and its TTL may be any. It ends early if the primary's
    clock ever passes `allowed`: the clock at the put, plus the time since. A
-   fast tick stands for the 50 in which a correction of 2 % gains one.
+   fast tick stands for the 200 in which a correction of 0.5 % gains one.
 
    There is one log, of which replica r has learned known[r] records. A restart
-   is one step, and the outage is the time until the next epoch.
+   is one step, and the outage is the time until the next epoch. A primary knows
+   the wall clocks of all hosts without delay, and at least one of them is right.
 
    Bounds: N, TICKS, CHANGES, RESTARTS, PAUSES. SET_BACK: the cluster has
    started with a clock that is behind the log. AHEAD: the coordinator's clock
-   has jumped forward. LEARNERS and SPLIT add those, and PLAIN a put without a
-   TTL, which follows no time record and sets no clock. TOGETHER: the
-   coordinator keeps the servers' clocks together while they catch up
-   (MemberClocks), so the TTL also lasts if all members were down at once.
+   has jumped forward. STEPS: so often the clock of host 0, which also runs the
+   coordinator, steps, slews or is corrected. LEARNERS and SPLIT add those, and
+   PLAIN a put without a TTL, which follows no time record and sets no clock.
    Every other #ifdef is a rule broken on purpose. */
 #ifndef N
 #define N 2
@@ -31,11 +31,15 @@
 #ifndef PAUSES
 #define PAUSES 0
 #endif
+#ifndef STEPS
+#define STEPS 0
+#endif
 
 #define L (CHANGES + TICKS + 6)
 #define NONE 255
 #define RECENT 1 /* a put needs no time record if the last is no older */
 #define MAXIMUM(a, b) ((a) > (b) -> (a) : (b))
+#define MINIMUM(a, b) ((a) < (b) -> (a) : (b))
 #define EACH(r) for (r : 0 .. N - 1)
 
 /* The log: the ordered time and its lag, as of each record. */
@@ -46,6 +50,7 @@ byte start; /* T */
 
 byte told;      /* the coordinator's clock */
 byte server[N]; /* follows it */
+byte wall[N];   /* the wall clock of the replica's host */
 byte count[N];  /* the shard's clock at this replica */
 bit runs[N];    /* the replica has one */
 bit member[N];
@@ -57,19 +62,41 @@ mtype split = WHOLE; /* from COPIES on, the replicas are the child's */
 byte parent;         /* the parent's clock */
 #define IS_SERVING (primary != NONE && (split == WHOLE || split == SERVES))
 
-byte ticks, changes, restarts, pauses;
+byte ticks, changes, restarts, pauses, steps;
+#define TRUE_TIME (10 + ticks)
 bit has_put, has_plain, has_swept, was_fast;
 
 /* Ghosts. `due` is the least that the primary's clock must show. */
 byte allowed = NONE, due;
-bit clocks_may_lag; /* a server's, behind the coordinator's */
+bit was_wrong; /* some clock, at some time */
 
-hidden byte i, gain, lacking, any;
+hidden byte i, gain, lacking, any, earliest, latest;
+
+inline read_clocks() {
+  earliest = told;
+  latest = server[primary]; /* with two hosts, the coordinator is left out */
+  EACH(i) {
+#if defined(OUTAGE_BY_TWO_CLOCKS)
+    earliest = MINIMUM(earliest, wall[primary]);
+#elif !defined(OUTAGE_BY_COORDINATOR)
+    earliest = MINIMUM(earliest, wall[i]);
+#endif
+#if defined(LAG_BY_SERVER)
+    latest = server[primary]
+#elif defined(LAG_BY_TWO_CLOCKS)
+    latest = MAXIMUM(MAXIMUM(latest, told), wall[primary])
+#else
+    latest = MAXIMUM(latest, wall[i])
+#endif
+  }
+}
+#define BEYOND(a, b) ((a) > (b) -> (a) - (b) : 0)
 
 inline append(time) {
   assert(length == 0 || time >= ORDERED); /* no expired key returns */
   ordered[length] = time;
-  lag[length] = (server[primary] > time -> server[primary] - time : 0);
+  read_clocks();
+  lag[length] = BEYOND(latest, time);
   length++;
   known[primary] = length
 }
@@ -124,10 +151,8 @@ inline tick(fast, stopped, deaf) {
   EACH(i) {
     if
     :: i != stopped ->
+       wall[i]++;
        gain = fast && i != deaf && server[i] + 1 < told;
-#ifdef SAVED_UP
-       gain = gain * (told - server[i] - 1);
-#endif
        server[i] = server[i] + 1 + gain;
 #if defined(CORRECTIONS_ADD)
        gain = gain + (fast && count[i] + 1 + gain < server[i]);
@@ -148,12 +173,8 @@ inline tick(fast, stopped, deaf) {
 inline take_clock(p) {
   any = 0;
   EACH(i) { any = any || (member[i] && runs[i]) }
-  if
-  :: !any -> /* all were down at once */
-     due = 0;
-     allowed = (clocks_may_lag -> NONE : allowed)
-  :: else
-  fi;
+  /* If all were down at once, only right clocks count the outage in full. */
+  due = (!any && was_wrong -> 0 : due);
 #ifndef NO_ADVANCE
   EACH(i) {
     if
@@ -169,10 +190,13 @@ inline take_clock(p) {
     fi
   }
 #endif
-#ifdef LAG_FORGOTTEN
-  count[p] = (any -> count[p] : server[p]);
+  read_clocks();
+#if defined(LAG_FORGOTTEN)
+  count[p] = (any -> count[p] : earliest);
+#elif defined(OUTAGE_IGNORED)
+  count[p] = (any -> count[p] : 0);
 #else
-  count[p] = (any -> count[p] : server[p] - lag[length - 1]);
+  count[p] = (any -> count[p] : BEYOND(earliest, lag[length - 1]));
 #endif
   count[p] = MAXIMUM(count[p], ORDERED);
   append(count[p]);
@@ -220,12 +244,12 @@ proctype Replica(byte r) {
        (split != HAS_TIME || known[r] == length) -> begin_epoch(r)
      }
   :: d_step {
-       TIME_PASSES && pauses < PAUSES ->
+       TIME_PASSES && pauses < PAUSES && (STEPS == 0 || r == 0) ->
        pauses++;
-       clocks_may_lag = 1;
+       was_wrong = 1;
        tick(0, r, NONE)
      }
-#if defined(AHEAD) && (!defined(TOGETHER) || defined(CLOCKS_APART))
+#ifdef AHEAD
   :: d_step { TIME_PASSES && !was_fast -> was_fast = 1; tick(1, NONE, r) }
 #endif
 #ifdef LEARNERS
@@ -240,8 +264,26 @@ proctype Replica(byte r) {
   od
 }
 
+inline set_wall(time) {
+  steps++;
+  was_wrong = 1;
+  wall[0] = time;
+  told = wall[0]
+}
+
 proctype Shard() {
   do
+  :: d_step { steps < STEPS -> set_wall(TRUE_TIME + 3) }
+  :: d_step { steps < STEPS -> set_wall(TRUE_TIME - 3) }
+  :: d_step { steps < STEPS && wall[0] != TRUE_TIME -> set_wall(TRUE_TIME) }
+  :: d_step { /* a slew also moves the clock by which the server counts */
+       steps < STEPS ->
+       set_wall(wall[0] + 1);
+#ifdef COUNT_SLEWS
+       count[0] = count[0] + runs[0];
+#endif
+       server[0]++
+     }
   :: d_step { TIME_PASSES -> tick(0, NONE, NONE) }
 #ifdef AHEAD
   :: d_step { TIME_PASSES && !was_fast -> was_fast = 1; tick(1, NONE, NONE) }
@@ -249,8 +291,15 @@ proctype Shard() {
   :: d_step {
        IS_SERVING && !has_put ->
        has_put = 1;
+       read_clocks();
+       /* After a pause, a put may come before news of the other clocks. That
+          must do no harm unless the paused clock is corrected in an outage. */
+#if STEPS == 0 || defined(LAG_NOT_RENEWED)
+       latest = 0;
+#endif
        if
-       :: count[primary] > ORDERED + RECENT -> append(count[primary])
+       :: count[primary] > ORDERED + RECENT ||
+          latest > count[primary] + lag[length - 1] -> append(count[primary])
        :: else
        fi;
        put_at = length;
@@ -311,11 +360,13 @@ init {
     ordered[0] = 10;
 #ifdef SET_BACK
     ordered[0] = 20;
+    was_wrong = 1;
 #endif
     length = 1;
     due = ORDERED;
     EACH(i) {
       server[i] = told;
+      wall[i] = told;
       count[i] = ORDERED;
       runs[i] = 1;
       member[i] = 1;
@@ -324,9 +375,7 @@ init {
     }
 #ifdef AHEAD
     told = 30;
-#ifndef TOGETHER
-    clocks_may_lag = 1;
-#endif
+    was_wrong = 1;
 #endif
     run Shard()
   }
