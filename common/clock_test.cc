@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "absl/time/clock.h"
+
 namespace whale::clock_test {
 namespace {
 
@@ -17,6 +19,18 @@ TEST(CoarseBootClock, NeverAheadAndNeverBack) {
     ASSERT_LE(now_ns, exact.NowNs());
     last_ns = now_ns;
   }
+}
+
+TEST(BootClock, ReadsAllClocksAtOneMoment) {
+  BootClock clock;
+  const int64_t before_ns = clock.NowNs();
+  const int64_t before_ms = absl::ToUnixMillis(absl::Now());
+  const ClockReading reading = clock.ReadAll();
+  EXPECT_GE(reading.now_ns, before_ns);
+  EXPECT_LE(reading.now_ns, clock.NowNs());
+  // Abseil estimates the time from the cycle counter.
+  EXPECT_GE(reading.unix_ms, before_ms - 100);
+  EXPECT_LE(reading.unix_ms, absl::ToUnixMillis(absl::Now()) + 100);
 }
 
 }  // namespace

@@ -1,10 +1,12 @@
 // The clock by which a shard's keys expire, as one replica has it
 // (docs/internals/requests.md, section 14; docs/spec/clock.pml).
 //
-// The log sets it, in both directions, and it counts on by the machine's clock.
-// A record is learned after it was ordered. So for no key in this replica's log
-// has the count gained more than the time since the put, plus the 2 % by which
-// it approaches the server's clock. Any replica can therefore lead with it.
+// The log sets it, in both directions, and it counts on by the machine's
+// unslewed clock. A record is learned after it was ordered. So for no key in
+// this replica's log has the count gained more than the time since the put,
+// plus the 0.5 % by which it approaches the server's clock. Any replica can
+// therefore lead with it. If none has a count, only the time on which the
+// clocks of all hosts agree counts as the outage.
 //
 // Thread-safety: none. Durability: none; a restarted replica has no count.
 #ifndef WHALE_REPLICA_SHARD_CLOCK_H_
@@ -18,10 +20,13 @@
 
 namespace whale::replica {
 
-// One moment on a server's two clocks.
+// One moment on the clocks that a server knows.
 struct Moment {
-  int64_t machine_ns = 0;
+  int64_t machine_ns = 0;  // not slewed
   uint64_t server_ms = 0;  // its ClusterClock; 0 until that is set
+  // The range of the hosts' wall clocks; 0 while `server_ms` is.
+  uint64_t earliest_ms = 0;
+  uint64_t latest_ms = 0;
 };
 
 // Returns true for a time record, and for a client's write with a TTL.
@@ -53,7 +58,7 @@ class ShardClock {
   // The log is going to get records that do not set the count.
   void Forget() { count_ns_ = 0; }
   // From now on this clock gives expiry times. Without a count, the time that
-  // has passed on the server's clock counts.
+  // has passed on all wall clocks counts.
   void Lead(Moment now);
   // Members call it regularly, and the primary before a write with a TTL, so
   // that no correction is saved up.
@@ -64,6 +69,8 @@ class ShardClock {
   uint64_t NowMs(Moment now) const;
   // Keys that expire up to this time have had their TTL.
   uint64_t MinMs(Moment now) const;
+  // How far a restart of all members would now set the count back.
+  uint64_t LossAtRestartMs(Moment now) const;
   // The lag for a time record of `time_ms`; see ShardTime::Stamp.
   static uint64_t LagMs(uint64_t time_ms, Moment now);
 
@@ -71,7 +78,7 @@ class ShardClock {
   void Set(uint64_t time_ms, Moment now);
   int64_t CountNs(Moment now) const;
   uint64_t CountMs(Moment now) const;
-  uint64_t ByServerMs(Moment now) const;
+  uint64_t ByWallMs(uint64_t wall_ms, Moment now) const;
 
   const ShardTime* const time_;
   bool leads_ = false;

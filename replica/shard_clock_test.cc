@@ -14,26 +14,28 @@ class ShardClockTest : public testing::Test {
   void Pass(uint64_t ms) {
     now_.machine_ns += static_cast<int64_t>(ms) * 1'000'000;
     now_.server_ms += ms;
+    now_.earliest_ms += ms;
+    now_.latest_ms += ms;
     clock_.Turn(now_);
   }
 
   ShardTime time_;
   ShardClock clock_{&time_};
-  Moment now_{1, kStartMs};
+  Moment now_{1, kStartMs, kStartMs, kStartMs};
 };
 
-TEST_F(ShardClockTest, RateStaysWithinTwoPercentWhateverTheServersClockDoes) {
+TEST_F(ShardClockTest, RateStaysWithinHalfAPercentWhateverTheServersClockDoes) {
   clock_.Lead(now_);
   Prng random(1);
   for (int i = 0; i < 1000; ++i) {
     const uint64_t before_ms = clock_.NowMs(now_);
     now_.server_ms = before_ms - 500 + random.Below(1000);
     const uint64_t steps = random.Below(200);
-    Pass(50 * steps);
-    ASSERT_LE(clock_.NowMs(now_), before_ms + 51 * steps);
-    ASSERT_GE(clock_.NowMs(now_), before_ms + 49 * steps);
+    Pass(200 * steps);
+    ASSERT_LE(clock_.NowMs(now_), before_ms + 201 * steps);
+    ASSERT_GE(clock_.NowMs(now_), before_ms + 199 * steps);
   }
-  Pass(60'000);
+  Pass(240'000);
   EXPECT_EQ(clock_.NowMs(now_), now_.server_ms);
 }
 
@@ -43,6 +45,15 @@ TEST_F(ShardClockTest, WithoutACountTheOutageCountsAndTheLagStays) {
   clock_.Lead(now_);
   EXPECT_EQ(clock_.NowMs(now_), kStartMs + 5000);
   EXPECT_EQ(ShardClock::LagMs(kStartMs + 5000, now_), 5000U);
+}
+
+TEST_F(ShardClockTest, OutageRunsFromTheLatestClockToTheEarliest) {
+  now_.earliest_ms -= 1000;
+  now_.latest_ms += 2000;
+  time_.LearnCommitted(kStartMs, ShardClock::LagMs(kStartMs, now_));
+  Pass(10'000);
+  clock_.Lead(now_);
+  EXPECT_EQ(clock_.NowMs(now_), kStartMs + 7000);
 }
 
 TEST_F(ShardClockTest, OutageCountsIfTheTimeIsToldAfterTheEpochHasBegun) {

@@ -23,8 +23,9 @@ class ShardTime {
   // What a time record says.
   struct Stamp {
     uint64_t time_ms = 0;
-    // How far that was behind the clock of the primary's server. Without it,
-    // TTLs would end so much earlier after a restart of all members.
+    // How far that was behind the latest clock of any host. Without it, TTLs
+    // would end so much earlier after a restart of all members. Up to 0.20.0,
+    // only the clock of the primary's server counted.
     uint64_t lag_ms = 0;
 
     auto operator<=>(const Stamp&) const = default;

@@ -1,17 +1,22 @@
-// The coordinator's clock jumps by hours while servers restart, and a client
-// checks that a TTL lasts as long as it should.
+// Single wall clocks step and slew while servers restart, and a client checks
+// that a TTL lasts as long as it should.
 //
-// Each round puts one key, lets the clock jump, and reads the key at all
-// replicas until it is gone. A clock that is set forward while all servers are
-// down looks like a long outage, so that happens only between two keys.
+// Each round puts one key, disturbs clocks before or after that, and reads the
+// key at all replicas until it is gone. If all clocks step forward while all
+// servers are down, that looks like a long outage, so it happens only between
+// two keys.
 //
 // Thread-safety: none. Ownership: the cluster outlives it.
 #ifndef WHALE_SIM_CLOCK_FAULTS_H_
 #define WHALE_SIM_CLOCK_FAULTS_H_
 
 #include <cstdint>
+#include <deque>
+#include <functional>
 #include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "common/prng.h"
 #include "sim/cluster.h"
@@ -31,27 +36,38 @@ class ClockFaults {
   uint64_t expired_keys() const { return expired_keys_; }
 
  private:
-  using Step = void (ClockFaults::*)();
+  // A step calls Next when it is over.
+  using Step = std::function<void()>;
 
   void BeginRound();
+  void ChooseWrongHost();
+  void PlanWrongHost();
+  void PlanAllClocks();
+  void Next();
+
+  // These return steps.
+  Step Wait(int64_t for_ns);
+  Step SetWrongClock(int64_t error_ms);
+  Step SlewWrongClock(int64_t ppm);
+  Step ShiftAllClocks(int64_t by_ms);
+  // `meanwhile` runs in the outage.
+  Step RestartAll(const Step& meanwhile);
+  Step RestartOne();
+
   void Put();
-  void Jump();
-  void AfterRestart();
+  void AwaitWhole();
   void Read();
   void Judge(const client::OperationResult& result, int64_t asked_ns);
-
-  void SetClock(int64_t error_ms);
-  void RestartAll();
-  // Takes the step once all replicas serve.
-  void WhenWhole(Step step);
   int64_t now_ns() const { return cluster_->world().now_ns(); }
 
   Cluster* const cluster_;
   Prng random_;
   std::shared_ptr<ClientNode> client_;
   bool stopped_ = false;
-  // The largest error of a clock with which all servers have started.
-  int64_t max_error_ms_ = 0;
+  std::deque<Step> steps_;  // that are left of this round
+  int64_t shift_ms_ = 0;    // of all wall clocks
+  // The clocks of this round's wrong host, with their usual drifts.
+  std::vector<std::pair<SimClock*, int64_t>> wrong_;
   std::string key_;
   int64_t lives_until_ns_ = 0;  // the key must be there before this
   int64_t gone_from_ns_ = 0;    // and absent after this

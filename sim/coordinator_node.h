@@ -56,7 +56,10 @@ class CoordinatorNode {
   void SetStoreDelay(int64_t delay_ns) { store_delay_ns_ = delay_ns; }
 
   // The time of day of its machine is wrong by so much from now on.
-  void SetClockError(int64_t error_ms) { clock_error_ms_ = error_ms; }
+  void SetClockError(int64_t error_ms) { clock_->set_wall_error_ms(error_ms); }
+  SimClock& clock() { return *clock_; }
+  // Since an epoch of the cluster's own.
+  uint64_t TimeOfDayMs() const;
 
   void OnReport(const proto::ServerReport& report);
   void OnServerGone(ServerId server, Incarnation incarnation);
@@ -106,8 +109,6 @@ class CoordinatorNode {
                                         control::Effects*)>;
   void Feed(Input input);
   void Drain();
-  // Since an epoch of the cluster's own.
-  uint64_t TimeOfDayMs() const;
   void Apply(control::Effects effects);
   void Store(control::StoreState write);
   void Tick();
@@ -126,7 +127,6 @@ class CoordinatorNode {
   std::optional<int64_t> delayed_since_ns_;  // by its own clock
   int64_t store_delay_ns_ = 0;
   int64_t due_ns_ = 0;  // of the last tick that the core has asked for
-  int64_t clock_error_ms_ = 0;
   std::deque<Input> inputs_;
   uint64_t writes_under_way_ = 0;  // of this life
   std::optional<Work> work_;

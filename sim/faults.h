@@ -3,7 +3,8 @@
 //
 // Never more damage than the store promises to survive: memory comes back as
 // its domain says, but one pool at a time where there are mirrors; crashed
-// processes are started again, links are healed.
+// processes are started again, links are healed. Any fault may come with a step
+// of one host's wall clock, which nothing sets right again.
 //
 // Thread-safety: none. Ownership: cluster and workload outlive it.
 #ifndef WHALE_SIM_FAULTS_H_
@@ -107,6 +108,7 @@ class Faults {
   using Links = std::vector<std::pair<uint32_t, uint32_t>>;
   void CutFor(const Links& links, int64_t for_ns);
   void CrashCoordinator();
+  void MaybeStepWallClock();
 
   Cluster* const cluster_;
   Workload* const workload_;

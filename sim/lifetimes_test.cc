@@ -102,9 +102,7 @@ TEST_F(LifetimesTest, TtlKeepsItsLengthWhileTheClockJumps) {
   EXPECT_EQ(cluster_->Failure(), "");
 }
 
-// These faults set the clock back and restart all servers twice, 2 s apart. The
-// shard of the key ttl2 has had no TTL before the first restart. With leases,
-// most servers are slow and most coordinators fast.
+// With leases, most servers are slow and most coordinators fast.
 TEST_F(LifetimesTest, TtlKeepsItsLengthWhileClocksJumpAndSlew) {
   ClusterSetup setup;
   setup.shards = 3;
@@ -112,7 +110,7 @@ TEST_F(LifetimesTest, TtlKeepsItsLengthWhileClocksJumpAndSlew) {
   setup.max_drift_ppm = kSlewPpm;
   for (uint64_t seed = 1; seed <= 4; ++seed) {
     Form(seed, setup);
-    ClockFaults faults(cluster_.get(), /*seed=*/93);
+    ClockFaults faults(cluster_.get(), seed);
     faults.Start();
     Run(10 * kSecond);
     EXPECT_EQ(faults.problem(), "") << seed;
@@ -128,6 +126,7 @@ TEST_F(LifetimesTest, StatusWarnsOfAJumpUntilTheClockIsBack) {
   EXPECT_THAT(
       cluster_->coordinator().Warnings(),
       testing::HasSubstr("shard 0 is 59 s behind this coordinator's: a server "
+                         "had a wrong clock, a server "
                          "was paused, or a coordinator's clock has jumped"));
   cluster_->coordinator().SetClockError(0);
   Run(kSecond);

@@ -25,14 +25,15 @@ class PrimaryClock {
   // false if there is no space for it just now. REQUIRES: all backups are
   // ready, and the epoch has its first record.
   bool Begin();
-  // Call it between the arrival of a write with a TTL and its ordering.
+  // Call it between the arrival of a write that may have a TTL and its
+  // ordering. It reads no clock.
   [[gnu::noinline]] void BeforeTtl();
   // Takes the time of a split's parent: its clock if `is_final`, else its
   // committed time. Returns false if there is no space just now.
   bool Import(uint64_t time_ms, bool is_final);
 
   // As in primary::OrderingEffects.
-  uint64_t NowMs() const { return leads_ ? parts_.NowMs() : 0; }
+  uint64_t NowMs() const;
   uint64_t LagMs() const;
 
  private:
@@ -41,7 +42,8 @@ class PrimaryClock {
   const ShardParts parts_;
   primary::Appender* const appender_;
   bool leads_ = false;
-  uint64_t read_in_turn_ = 0;  // see Counters::turns
+  uint64_t read_in_turn_ = 0;       // see Counters::turns
+  mutable bool must_read_ = false;  // before NowMs returns the next time
 };
 
 }  // namespace whale::node

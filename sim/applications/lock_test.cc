@@ -385,7 +385,7 @@ class WrongClockTest : public ContentionTest,
       Await(next, kTtlNs).IgnoreError();
     }
     EXPECT_FALSE(owners_[0].believes()) << "two owners hold the lock";
-    EXPECT_GE(world_->now_ns() - granted_ns_, kTtlNs / 100 * 97);
+    EXPECT_GE(world_->now_ns() - granted_ns_, kTtlNs / 100 * 99);
     EXPECT_LE(world_->now_ns() - granted_ns_, kTtlNs / 100 * 103);
   }
 
@@ -434,7 +434,7 @@ TEST_P(WrongClockTest, ExcludedServerReturnsGrantsAndFailsOver) {
   ASSERT_NE(Primary(), server);
   // The others have continued to approach the coordinator's time.
   EXPECT_THAT(cluster_->coordinator().Warnings(),
-              ::testing::HasSubstr("is 116 s"));
+              ::testing::HasSubstr("is 119 s"));
   Heal(server);
   Run(5 * kSecond);
   ExpectClocksTogether();

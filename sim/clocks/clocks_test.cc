@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/base/batch_request.h"
 #include "proto/shard_counts.h"
 #include "sim/clocks/lock_probe.h"
 #include "sim/clocks/rig.h"
@@ -40,8 +41,12 @@ class OneClockTest : public testing::Test {
   }
   void BeginSetBack() {
     Begin();
-    rig_->ShiftClock(-kHourMs);
+    ShiftAllClocks(-kHourMs);
     rig_->Restart({0, 1, 2}, kSecond, /*with_coordinator=*/true);
+  }
+  void ShiftAllClocks(int64_t by_ms) {
+    rig_->ShiftClock(by_ms);
+    for (size_t i = 0; i < Rig::kServers; ++i) rig_->ShiftServerClock(i, by_ms);
   }
   void Put(int64_t ttl_ns = kTtlNs, Form form = Form::kSmall) {
     rig_->probe().Put(ttl_ns, form);
@@ -109,7 +114,7 @@ TEST_F(OneClockTest, LongLockHasOneHolderWhileClocksSlew) {
   setup_.max_drift_ppm = kSlewPpm;
   for (int seed = 1; seed <= SampleOrFull(8, 100); ++seed) {
     Begin(seed);
-    const LockProbe lock(&rig_->cluster(), &rig_->checker(), 40 * kSecond);
+    const LockProbe lock(&rig_->cluster(), &rig_->checker(), 55 * kSecond);
     rig_->Await("both have lost it", [&] { return lock.grants() == 3; });
     ASSERT_EQ(rig_->Finish(), "") << "seed " << seed;
   }
@@ -240,6 +245,21 @@ TEST_F(OneClockTest, RollingRestartOfAnIdleShardHandsTheClockOn) {
   EXPECT_EQ(rig_->Finish(), "");
 }
 
+// The wall clocks would not count the outage.
+TEST_F(OneClockTest, OnlySurvivorGivesItsClockAlthoughItHasRestartedBefore) {
+  Begin();
+  ASSERT_EQ(rig_->Finish(), "");
+  Put(30 * kSecond);
+  const size_t survivor = rig_->Member(2);
+  rig_->Restart({survivor}, 0);
+  rig_->ShiftServerClock(survivor, -kHourMs);
+  rig_->Restart(
+      {(survivor + 1) % Rig::kServers, (survivor + 2) % Rig::kServers},
+      10 * kSecond, /*with_coordinator=*/true);
+  EXPECT_NE(rig_->Member(0), survivor);
+  EXPECT_EQ(rig_->Finish(), "");
+}
+
 // The primary survives the change with a put that only it has.
 TEST_F(OneClockTest, BackupThatIsMissingAPutDoesNotGiveItsClock) {
   BeginOnVms();
@@ -333,12 +353,126 @@ TEST_F(OneClockTest, RestartOfAllKeepsTheLagOfTheShard) {
   EXPECT_EQ(rig_->Finish(), "");
 }
 
+TEST_F(OneClockTest, OneWrongClockMakesAKeyLateByTheOutageAtMost) {
+  for (const int64_t error_ms : {kHourMs, -kHourMs}) {
+    for (size_t host = 0; host < Rig::kServers; ++host) {
+      SCOPED_TRACE(testing::Message() << error_ms << " ms on host " << host);
+      Begin();
+      PutKey(60'000);
+      const int64_t end_ms = EndOfKeyMs();
+      rig_->ShiftServerClock(host, error_ms);
+      if (host == 0) rig_->ShiftClock(error_ms);
+      rig_->Run(20 * kSecond);
+      const int64_t crash_ms = NowMs();
+      rig_->Restart({0, 1, 2}, kSecond, /*with_coordinator=*/true);
+      const int64_t late_ms = EndOfKeyMs() - end_ms;
+      EXPECT_GE(late_ms, -300);  // the count has approached the coordinator
+      EXPECT_LE(late_ms, NowMs() - crash_ms + 1500);
+    }
+  }
+}
+
+TEST_F(OneClockTest, OutageCountsWhileOnlyTheCoordinatorsClockIsAhead) {
+  Begin();
+  rig_->ShiftClock(kHourMs);
+  rig_->Run(kSecond);
+  PutKey(60'000);
+  const int64_t end_ms = EndOfKeyMs();
+  rig_->Restart({0, 1, 2}, 30 * kSecond, /*with_coordinator=*/false);
+  EXPECT_NEAR(EndOfKeyMs(), end_ms, 100);
+}
+
+TEST_F(OneClockTest, CoordinatorIsTheSecondClockOfServersOnOneHost) {
+  setup_.has_one_kernel = true;
+  Begin();
+  const auto shift_host = [this](int64_t by_ms) {
+    for (size_t i = 0; i < Rig::kServers; ++i) rig_->ShiftServerClock(i, by_ms);
+  };
+  // The host boots with a late clock, while the coordinator's is late as well.
+  // Only the coordinator's is corrected before the put.
+  ShiftAllClocks(-kHourMs);
+  rig_->Restart({0, 1, 2}, kSecond, /*with_coordinator=*/true);
+  rig_->ShiftClock(kHourMs);
+  rig_->Run(kSecond);
+  PutKey(60'000);
+  const int64_t end_ms = EndOfKeyMs();
+  for (size_t i = 0; i < Rig::kServers; ++i) {
+    rig_->cluster().CrashServer(i, /*power=*/false);
+  }
+  shift_host(kHourMs);
+  rig_->Restart({0, 1, 2}, 10 * kSecond, /*with_coordinator=*/true);
+  EXPECT_NEAR(EndOfKeyMs(), end_ms, 100);
+}
+
+TEST_F(OneClockTest, OutageCountsInFullOnceAWrongClockIsRightAgain) {
+  Begin();
+  rig_->ShiftServerClock(1, kHourMs);
+  rig_->Run(kSecond);
+  PutKey(60'000);
+  const int64_t end_ms = EndOfKeyMs();
+  rig_->ShiftServerClock(1, -kHourMs);
+  rig_->Run(2 * kSecond);
+  rig_->Restart({0, 1, 2}, 30 * kSecond, /*with_coordinator=*/true);
+  EXPECT_NEAR(EndOfKeyMs(), end_ms, 25);
+}
+
+TEST_F(OneClockTest, IdleShardWithRightClocksOrdersNoTimeRecords) {
+  Begin();
+  ASSERT_EQ(rig_->Finish(), "");
+  PutKey(kHourMs);
+  rig_->Run(2 * kSecond);
+  const auto time_ms = [this] {
+    return rig_->cluster()
+        .server(rig_->Member(0))
+        .server()
+        ->last_report()
+        .shards(0)
+        .time_ms();
+  };
+  const uint64_t before_ms = time_ms();
+  rig_->Run(60 * kSecond);
+  EXPECT_EQ(time_ms(), before_ms);
+}
+
+TEST_F(OneClockTest, WritesWithoutATtlReadNoFurtherClock) {
+  rig_ = std::make_unique<Rig>(1, setup_, nullptr);
+  client_ = rig_->cluster().AddClient();
+  const client::Operation put{
+      .type = client::OperationType::kPut, .key = "key", .value = "v"};
+  client::BatchRequest batch;
+  batch.Write(put);
+  const auto readings = [this] {
+    uint64_t sum = 0;
+    for (size_t i = 0; i < Rig::kServers; ++i) {
+      sum += rig_->cluster().server(i).clock().full_readings();
+    }
+    return sum;
+  };
+  const uint64_t before = readings();
+  int batches = 0;
+  for (int i = 0; i < 200; ++i) {
+    client_->core()->SubmitBatch(batch, false, kSecond,
+                                 [&](const client::OperationResult& result) {
+                                   batches += result.status.ok();
+                                 });
+    ASSERT_EQ(Do(put).status, absl::OkStatus());
+    rig_->Run(15 * kMillisecond);
+  }
+  EXPECT_EQ(batches, 200);
+  // Each report and each directive takes one reading.
+  EXPECT_LT(readings() - before, 100U);
+}
+
 TEST_F(OneClockTest, StartInAnotherCenturyLeavesNoTimeInTheLog) {
   Begin();
   PutKey(kHourMs);
   ASSERT_EQ(rig_->Finish(), "");
   for (const int64_t years : {100, -100}) {
-    rig_->ShiftClock(years * 365 * 24 * kHourMs);
+    // In the outage, or the primary would record the step.
+    for (size_t i = 0; i < Rig::kServers; ++i) {
+      rig_->cluster().CrashServer(i, /*power=*/false);
+    }
+    ShiftAllClocks(years * 365 * 24 * kHourMs);
     rig_->Restart({0, 1, 2}, kSecond, /*with_coordinator=*/true);
   }
   EXPECT_EQ(Do({.key = "key"}).status, absl::OkStatus());
@@ -347,6 +481,7 @@ TEST_F(OneClockTest, StartInAnotherCenturyLeavesNoTimeInTheLog) {
 TEST_F(OneClockTest, ChildTakesAParentsClockThatIsBehind) {
   BeginOnVms();
   PausePrimary();
+  rig_->ShiftServerClock(rig_->Member(0), 5000);  // as its time service would
   Put(kSecond);
   rig_->Restart({rig_->Member(0)},
                 0);  // now all servers are ahead of the shard

@@ -1,7 +1,7 @@
 #include "sim/clocks/rig.h"
 
 #include <algorithm>
-#include <utility>
+#include <cstdlib>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -17,8 +17,10 @@ constexpr int64_t kRigPatienceNs = 120 * kSecond;
 constexpr Shift kFailover{.late_ns = 400 * kMillisecond};
 // A clock that is handed over loses the delays of messages.
 constexpr Shift kHandOver{.late_ns = 20 * kMillisecond};
-// Between servers that get directives, or miss them for some seconds.
-constexpr int64_t kServersApartNs = 200 * kMillisecond;
+// With right clocks: a primary does not record a smaller growth of its lag, and
+// hears of other clocks late.
+constexpr Shift kFullRestart{.early_ns = 25 * kMillisecond,
+                             .late_ns = 200 * kMillisecond};
 
 }  // namespace
 
@@ -40,11 +42,12 @@ void RunOnVms(bool long_lease, ClusterSetup* setup) {
 }
 
 Rig::Rig(uint64_t seed, const ClusterSetup& setup, FILE* trace)
-    : world_(seed),
-      cluster_(&world_, setup),
-      checker_(setup.ClocksSlew() ? kSlewPpm : 0),
-      wanted_shards_(setup.shards) {
+    : world_(seed), cluster_(&world_, setup), wanted_shards_(setup.shards) {
   world_.set_trace(trace);
+  // All wall clocks are right at first.
+  error_ms_ = kClusterBeginsMs -
+              static_cast<int64_t>(cluster_.coordinator().TimeOfDayMs());
+  cluster_.coordinator().SetClockError(error_ms_);
   cluster_.coordinator().Start();
   for (size_t i = 0; i < kServers; ++i) cluster_.StartServer(i);
   Settle();
@@ -105,37 +108,51 @@ void Rig::Settle() {
 void Rig::ShiftClock(int64_t by_ms) {
   RareBranch<"fault: jump-clock">();
   world_.Trace(absl::StrCat("fault: the clock jumps by ", by_ms, " ms"));
-  (by_ms > 0 ? servers_may_lag_ : was_set_back_) = true;
+  wrong_ns_ += std::abs(by_ms) * kMillisecond;
   error_ms_ += by_ms;
   cluster_.coordinator().SetClockError(error_ms_);
+}
+
+void Rig::ShiftServerClock(size_t server, int64_t by_ms) {
+  world_.Trace(absl::StrCat("fault: the clock of server ", server + 1,
+                            " jumps by ", by_ms, " ms"));
+  wrong_ns_ += std::abs(by_ms) * kMillisecond;
+  cluster_.server(server).clock().set_wall_error_ms(server_errors_ms_[server] +=
+                                                    by_ms);
 }
 
 void Rig::Pause(size_t server, int64_t for_ns) {
   BeginFault(absl::StrCat("pause of server ", server + 1),
              {.late_ns = for_ns + kFailover.late_ns});
-  servers_may_lag_ |= cluster_.setup().pauses_stop_clocks;
+  if (cluster_.setup().pauses_stop_clocks) wrong_ns_ += for_ns;
   cluster_.server(server).PauseUntil(world_.now_ns() + for_ns);
   Run(for_ns);
 }
 
-// All servers take the coordinator's time, and the shards take theirs.
-Shift Rig::ShiftOfFullRestart() {
-  const bool may_jump = std::exchange(servers_may_lag_, false);
-  const bool may_lead = was_set_back_ || cluster_.setup().pauses_stop_clocks;
-  // Servers cannot keep up with a coordinator that slews the other way.
+// Wrong clocks make keys late by their errors. Keys are early only by what even
+// the slowest clock gains in the outage.
+Shift Rig::ShiftOfFullRestart(int64_t down_ns) {
+  const ClusterSetup& setup = cluster_.setup();
+  // A new coordinator may wait for the leases of the last one.
+  const int64_t outage_ns =
+      down_ns + 2 * static_cast<int64_t>(setup.lease_us) * kMicrosecond;
+  int64_t min_ppm = cluster_.coordinator().clock().drift_ppm();
+  for (size_t i = 0; i < kServers; ++i) {
+    min_ppm = std::min(min_ppm, cluster_.server(i).clock().drift_ppm());
+  }
   const int64_t apart_ns =
-      kServersApartNs + (cluster_.setup().ClocksSlew()
-                             ? world_.now_ns() / 1'000'000 * 2 * kSlewPpm
-                             : 0);
-  return {.early_ns = may_jump ? Shift::kAnyNs : apart_ns,
-          .late_ns = may_lead ? Shift::kAnyNs : apart_ns};
+      (world_.now_ns() + outage_ns) / 1'000'000 * 2 * setup.max_drift_ppm;
+  return {.early_ns = kFullRestart.early_ns +
+                      outage_ns / 1'000'000 * std::max<int64_t>(min_ppm, 0),
+          .late_ns = kFullRestart.late_ns + wrong_ns_ + apart_ns};
 }
 
 void Rig::Restart(const std::vector<size_t>& servers, int64_t down_ns,
                   bool with_coordinator) {
-  BeginFault(absl::StrCat("crash of indexes ", absl::StrJoin(servers, ", "),
-                          with_coordinator ? " and the coordinator" : ""),
-             servers.size() == kServers ? ShiftOfFullRestart() : kFailover);
+  BeginFault(
+      absl::StrCat("crash of indexes ", absl::StrJoin(servers, ", "),
+                   with_coordinator ? " and the coordinator" : ""),
+      servers.size() == kServers ? ShiftOfFullRestart(down_ns) : kFailover);
   if (with_coordinator) cluster_.coordinator().Crash();
   for (const size_t i : servers) cluster_.CrashServer(i, /*power=*/false);
   Run(down_ns);

@@ -7,6 +7,7 @@
 #ifndef WHALE_SIM_CLOCKS_RIG_H_
 #define WHALE_SIM_CLOCKS_RIG_H_
 
+#include <array>
 #include <cstdint>
 #include <cstdio>
 #include <string>
@@ -47,6 +48,8 @@ class Rig {
 
   // The coordinator's time of day jumps.
   void ShiftClock(int64_t by_ms);
+  // The wall clock of a server's host jumps.
+  void ShiftServerClock(size_t server, int64_t by_ms);
   // Returns at the end of the pause, even if the server was excluded.
   void Pause(size_t server, int64_t for_ns);
   // The processes crash together, and start after `down_ns`.
@@ -66,7 +69,7 @@ class Rig {
 
  private:
   void BeginFault(const std::string& what, Shift shift);
-  Shift ShiftOfFullRestart();
+  Shift ShiftOfFullRestart(int64_t down_ns);
 
   World world_;
   Cluster cluster_;
@@ -75,8 +78,8 @@ class Rig {
   bool is_stalled_ = false;
   uint32_t wanted_shards_;
   int64_t error_ms_ = 0;
-  bool servers_may_lag_ = false;  // behind the coordinator's clock
-  bool was_set_back_ = false;
+  std::array<int64_t, kServers> server_errors_ms_{};
+  int64_t wrong_ns_ = 0;  // the sum of all jumps and stops of clocks
 };
 
 }  // namespace whale::sim::clocks

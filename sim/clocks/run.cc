@@ -73,7 +73,11 @@ void ClockRun::Count() {
 
 void ClockRun::DisturbClocks() {
   if (random_.Chance(0.3)) {
-    rig_.ShiftClock(AnyJumpMs());
+    const int64_t by_ms = AnyJumpMs();
+    // The coordinator has a host of its own, or that of a server.
+    const uint64_t kind = random_.Below(3);
+    if (kind != 0) rig_.ShiftClock(by_ms);
+    if (kind != 1) rig_.ShiftServerClock(AnyServer(), by_ms);
     if (random_.Chance(0.4)) rig_.Restart({0, 1, 2}, UpTo(kSecond), true);
   }
   if (random_.Chance(0.6)) return;

@@ -12,16 +12,7 @@ namespace {
 // may be 250 ms older than the put. It looks for records every 100 ms.
 constexpr int64_t kBackupLateNs = 400 * kMillisecond;
 
-// How long a clock that is fast by `ppm` takes to count `clock_ns`.
-int64_t WorldNs(int64_t clock_ns, int64_t ppm) {
-  return clock_ns - clock_ns / (1'000'000 + ppm) * ppm;
-}
-
 }  // namespace
-
-int64_t TtlChecker::MinLifeNs(int64_t ttl_ns) const {
-  return WorldNs(ttl_ns / 100 * 97, slew_ppm_);
-}
 
 void TtlChecker::EndFaults(int64_t now_ns) {
   for (Fault& fault : faults_) {
@@ -59,7 +50,7 @@ void TtlChecker::OnGet(Span get, bool is_found, bool at_primary, TtlKey* key) {
   const int64_t age_ns = get.begin_ns - key->put.end_ns;
   if (get.begin_ns >= key->absent_at_ns) complain("has returned", age_ns);
   const int64_t late_ns = shift.late_ns + (at_primary ? 0 : kBackupLateNs);
-  if (age_ns > WorldNs((key->ttl_ns + late_ns) / 100 * 104, -slew_ppm_)) {
+  if (age_ns > (key->ttl_ns + late_ns) / 100 * 101) {
     complain("is served", age_ns);
   }
 }

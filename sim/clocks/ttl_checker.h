@@ -1,9 +1,8 @@
 // Checks how long keys live, by the world's time (docs/guarantees.md).
 //
-// A key must live for 97 % of its TTL from when its put was sent. It must be
-// gone after 104 % from the reply, and stay gone. Faults widen these bounds
-// only for keys that were alive during them. While clocks slew, the bounds are
-// those of the fastest and the slowest clock.
+// A key must live for 99 % of its TTL from when its put was sent. It must be
+// gone after 101 % from the reply, and stay gone. Faults widen these bounds
+// only for keys that were alive during them. Slewing clocks do not.
 //
 // Thread-safety: none.
 #ifndef WHALE_SIM_CLOCKS_TTL_CHECKER_H_
@@ -41,10 +40,8 @@ struct TtlKey {
 
 class TtlChecker {
  public:
-  explicit TtlChecker(int64_t slew_ppm = 0) : slew_ppm_(slew_ppm) {}
-
   // Without faults.
-  int64_t MinLifeNs(int64_t ttl_ns) const;
+  static int64_t MinLifeNs(int64_t ttl_ns) { return ttl_ns / 100 * 99; }
 
   // The fault lasts until the next EndFaults.
   void BeginFault(int64_t now_ns, Shift shift) {
@@ -68,7 +65,6 @@ class TtlChecker {
     Shift shift;
   };
 
-  const int64_t slew_ppm_;
   std::vector<Fault> faults_;
   std::string problem_;
 };

@@ -20,35 +20,22 @@ class TtlCheckerTest : public testing::Test {
 };
 
 TEST_F(TtlCheckerTest, EarlyEndCountsFromTheRequest) {
-  EXPECT_EQ(See(197, false), "");
-  EXPECT_THAT(See(196, false), HasSubstr("has ended after 96000 ms"));
+  EXPECT_EQ(See(199, false), "");
+  EXPECT_THAT(See(198, false), HasSubstr("has ended after 98000 ms"));
 }
 
 TEST_F(TtlCheckerTest, LateEndCountsFromTheReplyAndOnlyLaterFaultsExcuseIt) {
   checker_.BeginFault(0, {.late_ns = Shift::kAnyNs});
   checker_.EndFaults(99 * kSecond);
   checker_.BeginFault(150 * kSecond, {.late_ns = 5 * kSecond});
-  EXPECT_EQ(See(219, true), "");
-  EXPECT_THAT(See(220, true), HasSubstr("is served after 110000 ms"));
+  EXPECT_EQ(See(216, true), "");
+  EXPECT_THAT(See(217, true), HasSubstr("is served after 107000 ms"));
 }
 
 TEST_F(TtlCheckerTest, NothingExcusesAReturn) {
   checker_.BeginFault(0, {Shift::kAnyNs, Shift::kAnyNs});
   EXPECT_EQ(See(120, false), "");
   EXPECT_THAT(See(121, true), HasSubstr("has returned"));
-}
-
-TEST_F(TtlCheckerTest, BoundsFollowSlewingClocks) {
-  const auto allows = [this](int64_t at_s, bool is_found) {
-    TtlChecker checker(/*slew_ppm=*/83'333);
-    TtlKey key = key_;
-    checker.OnGet({at_s * kSecond, at_s * kSecond}, is_found, true, &key);
-    return checker.problem().empty();
-  };
-  EXPECT_TRUE(allows(190, false));
-  EXPECT_FALSE(allows(189, false));
-  EXPECT_TRUE(allows(223, true));
-  EXPECT_FALSE(allows(224, true));
 }
 
 }  // namespace

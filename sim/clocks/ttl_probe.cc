@@ -48,7 +48,7 @@ void TtlProbe::Revisit() {
 // Reads come ever closer to the earliest end that is allowed.
 void TtlProbe::ReadLater(TtlKey* key) {
   const int64_t left_ns =
-      key->put.begin_ns + checker_->MinLifeNs(key->ttl_ns) - world_->now_ns();
+      key->put.begin_ns + TtlChecker::MinLifeNs(key->ttl_ns) - world_->now_ns();
   world_->After(
       left_ns > 0 ? std::max(left_ns / 2, 5 * kMillisecond) : kReadPauseNs,
       [this, key] { Read(key); });

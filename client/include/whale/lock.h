@@ -11,10 +11,10 @@
 //
 // held() is true for at most one owner at a time, also across failovers and
 // splits. That ends if the key is deleted, overwritten or evicted, if the
-// cluster loses writes or is restored, or if all replicas of the key restart
-// after clocks have jumped or slewed apart. And a holder may be paused just
-// after it has asked. So let the protected resource refuse tokens below the
-// highest that it has seen.
+// cluster loses writes or is restored, or if the clocks of all hosts jump
+// forward while all replicas of the key are down. And a holder may be paused
+// just after it has asked. So let the protected resource refuse tokens below
+// the highest that it has seen.
 //
 // Renewal: a SharedClient renews its locks from a thread of its own. A Client
 // does so only while it is in Poll, Hold or another blocking call.
