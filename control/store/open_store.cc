@@ -56,6 +56,7 @@ proto::StoredCoordinator StoreOptions::Self() const {
   own.set_machine(machine);
   own.set_id(id);
   own.set_only_store_host(only_store_host);
+  own.set_http_port(http_port);
   return own;
 }
 

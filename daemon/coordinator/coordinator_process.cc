@@ -127,7 +127,7 @@ absl::StatusOr<std::unique_ptr<HttpEndpoint>> StartHttp(
   handlers["/status.json"] = [=] {
     return StatusResponse(server->Status(kStatusTimeout),
                           {.leader = server->leader(),
-                           .leader_http_port = address.port,
+                           .leader_http_port = server->LeaderHttpPort(),
                            .store_fails = server->StoreFails()});
   };
   return HttpEndpoint::Start(address, std::move(handlers));
@@ -166,6 +166,7 @@ absl::Status RunCoordinator(const CoordinatorOptions& options) {
            .service_account = options.service_account,
            .advertise = options.advertise,
            .machine = options.machine.empty() ? MachineName() : options.machine,
+           .http_port = options.http.port,
            .security = security,
            .store_tls = options.security.tls,
            .cluster = options.cluster,

@@ -191,7 +191,9 @@ class PageRepliesTest(PageCase):
         self.children.launch("standby", WHALE, "coordinator", "--port", PORT + 4, "--store",
                              etcd.store, "--http-port", PORT + 5, "--shards", 1)
         standby = Page(self.directory, PORT + 5)
-        self.assertIn(f"{cluster.address} leads", standby.view_with("stands_by")["text"])
+        wait_for("the leader's page", lambda: standby.reply()["leader_page"])
+        self.assertEqual(standby.view_with("stands_by")["link"],
+                         f"http://127.0.0.1:{cluster.http_port(COORDINATOR)}/")
 
         etcd.members[0].kill()
         for page in self.page, standby:
