@@ -49,7 +49,7 @@ fi
 [[ -d $root/whale ]] || git init --quiet "$root/whale"
 git -C "$root/whale" fetch --quiet "$source" HEAD
 git -C "$root/whale" checkout --quiet --force FETCH_HEAD
-cat /proc/sys/kernel/random/uuid >"$root/boot_id"
+sed 's/[^-]*$/7e577e577e57/' /proc/sys/kernel/random/uuid >"$root/boot_id"
 
 # Mounts and processes end with the namespaces.
 enter() { # ROOT CACHE COMMAND...

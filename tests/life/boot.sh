@@ -21,7 +21,7 @@ mount -t proc proc proc
 for path in proc/{sys,sysrq-trigger,irq,bus}; do
   [[ ! -e $path ]] || mount --bind -o ro "$path" "$path"
 done
-cat /proc/sys/kernel/random/uuid >"$disk/boot_id"
+sed 's/[^-]*$/7e577e577e57/' /proc/sys/kernel/random/uuid >"$disk/boot_id"
 mount --bind -o ro "$disk/boot_id" proc/sys/kernel/random/boot_id
 mount -t sysfs sysfs sys
 mount -o remount,bind,ro sys

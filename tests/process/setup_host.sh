@@ -45,7 +45,7 @@ boot() { # DISK WHALE
   hosts=$(</etc/hosts)
   mkdir -p "$DISK"/{home,log,enabled}
   # The host's own /proc hides the boot id of as_host.sh.
-  [[ -e $DISK/boot_id ]] || cat /proc/sys/kernel/random/uuid >"$DISK/boot_id"
+  [[ -e $DISK/boot_id ]] || sed 's/[^-]*$/7e577e577e57/' /proc/sys/kernel/random/uuid >"$DISK/boot_id"
   mount --bind "$DISK/boot_id" /proc/sys/kernel/random/boot_id
   for directory in /etc /usr /var/lib; do
     mkdir -p "$DISK"/{upper,work}"$directory"

@@ -4,21 +4,36 @@
   vouchers_test.py WHALE [unittest's arguments]
 """
 import sys
+import time
 import unittest
+import urllib.error
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.case import PORT, TestCase  # noqa: E402
 from support.cluster import COORDINATOR, SERVERS, run, wait_for  # noqa: E402
-from support.processes import accepts  # noqa: E402
+from support.processes import accepts, http_get  # noqa: E402
 
 GETS = 200
+SILENT_ROUNDS = 15  # more than a gateway tolerates
+INVENTED = "0f0e7c0a-5d3b-4b52-9d0c-3f1a2b4c5d6e"
+EMULATED = "0f0e7c0a-5d3b-4b52-9d0c-7e577e577e57"
+MOUNT_BOOT_ID = 'mount --bind "$0" /proc/sys/kernel/random/boot_id; exec "$@"'
+
+
+def is_ready():
+    try:
+        http_get(PORT + 2, "/readyz")
+        return True
+    except urllib.error.URLError:
+        return False
 
 
 class VouchersTest(TestCase):
     in_memory = True
+    port = PORT + 1  # of the gateway that is asked
 
-    def start(self, kernels):
+    def start(self, kernels, *gateway_flags):
         """`kernels`: by member, and of the gateway."""
         self.cluster = self.new_cluster()
         self.cluster.use_tcp()
@@ -27,11 +42,12 @@ class VouchersTest(TestCase):
         self.cluster.start()
         self.cluster.wait_until_served_by(*SERVERS)
         self.cluster.tool("put", "key", "value")
-        self.cluster.spawn("gateway", "redis", "--port", PORT + 1, "--timeout", "60s")
+        self.cluster.spawn("gateway", "redis", "--port", PORT + 1, "--timeout", "60s",
+                           *gateway_flags)
         wait_for("the gateway", lambda: accepts(PORT + 1) and self.say("get", "key") == b"value\n")
 
     def say(self, *words):
-        return run("redis-cli", "-p", PORT + 1, *words, code=None).stdout
+        return run("redis-cli", "-p", self.port, *words, code=None).stdout
 
     def total(self, metric):
         return sum(sum(self.cluster.samples(server, metric)) for server in SERVERS)
@@ -58,6 +74,35 @@ class VouchersTest(TestCase):
         self.start({})
         self.await_unconfirmed_gets()
         self.assertEqual(self.total("whale_vouchers_total"), 0)
+
+    def test_gateway_stays_ready_while_a_failover_waits_for_a_long_lease(self):
+        self.start({member: member for member in (COORDINATOR, *SERVERS)},
+                   "--metrics-port", PORT + 2)
+        self.cluster.tool("admin", "set-policy", "--lease", "60s", "--wait")
+        self.cluster.wait_until_served_by(*SERVERS)
+        wait_for("the first probe", is_ready)
+        self.cluster.pause(3)
+        for _ in range(SILENT_ROUNDS):
+            time.sleep(1)
+            self.assertTrue(is_ready())
+        # One member might be the isolated host of this gateway.
+        self.cluster.pause(2)
+        wait_for("503", lambda: not is_ready())
+
+    def test_boot_id_that_a_container_has_invented_gets_no_vouchers(self):
+        if run("unshare", "--mount", "true", code=None).returncode != 0:
+            self.skipTest("needs root")
+        self.start({member: member for member in (COORDINATOR, *SERVERS)})
+        for port, boot_id, gets_vouchers in (PORT + 2, INVENTED, False), (PORT + 3, EMULATED, True):
+            file = self.cluster.directory / boot_id
+            file.write_text(boot_id + "\n")
+            self.cluster.prefix = ["unshare", "--mount", "sh", "-ec", MOUNT_BOOT_ID, str(file)]
+            self.cluster.start_gateway(port, "--timeout", "60s")
+            self.port = port
+            if gets_vouchers:
+                self.await_unconfirmed_gets()
+            else:
+                self.assertGreaterEqual(self.confirmed_gets(), GETS)
 
     def test_coordinator_on_another_kernel_ends_that_shortcut(self):
         self.start({COORDINATOR: 0})
