@@ -194,7 +194,6 @@ TEST_F(BackupTest, WithoutALeaseWhatIsUnreadableIsNoDamage) {
   proto::ShardDirective* shard = directive_.add_shards();
   shard->set_step(proto::STEP_ACTIVATE);
   shard->set_epoch(2);
-  shard->set_has_one_clock(true);
   directive_.set_lease_us(10'000'000);
   directive_.set_lease_for_sequence(Report().sequence());
   server_.OnDirective(directive_);

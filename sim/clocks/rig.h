@@ -22,7 +22,7 @@ namespace whale::sim::clocks {
 
 // One shard with the shipped defaults.
 ClusterSetup ShippedSetup(Prng& random);
-// Pauses stop the clock, and so reads are confirmed. With `long_lease`, a pause
+// Pauses stop the clock of a server. With `long_lease`, a pause
 // of up to 5 s excludes nobody.
 void RunOnVms(bool long_lease, ClusterSetup* setup);
 
