@@ -27,9 +27,9 @@ replicas: 3
 # To get more shards later, use `whale admin split`.
 shards: null
 keyTags: null
-# `leased` is faster, but a paused VM may then serve an old value.
-# To change it, first run `whale admin set-policy --reads`.
-reads: confirmed
+# `leased` or `confirmed`; see docs/guarantees.md. If it is unset, a new cluster gets `leased`,
+# and an existing one keeps its own. To change it, first run `whale admin set-policy --reads`.
+reads: null
 # With `majority`, writes do not wait for the slowest disk; see docs/durability.md.
 # To change it, first run `whale admin set-policy --syncs`.
 syncs: all

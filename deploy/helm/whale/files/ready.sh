@@ -68,7 +68,7 @@ before=$(running server pool-bytes)
   fail "a pool cannot shrink to poolSize=${POOL_MIB}Mi, and would not fit into its memory;" \
     "upgrade with the current poolSize instead"
 
-[[ $EVENT == rollback || $(running coordinator reads) == "$READS" ]] ||
+[[ $EVENT == rollback || -z $READS || $(running coordinator reads) == "$READS" ]] ||
   jq -e 'all(.shards[]; .policy.reads == env.READS)' status.json >/dev/null ||
   fail "reads=$READS does not change an existing cluster; first run:" \
     "whale admin set-policy --reads $READS"

@@ -48,7 +48,9 @@
 - --http-host=0.0.0.0
 - --http-port=7409
 - --replicas={{ .Values.replicas }}
-- --reads={{ .Values.reads }}
+{{- with .Values.reads }}
+- --reads={{ . }}
+{{- end }}
 {{- if eq (.Values.syncs | default "all") "majority" }}
 - --syncs=majority
 {{- end }}

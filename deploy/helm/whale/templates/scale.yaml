@@ -5,7 +5,7 @@
 {{- $scale := dict "SERVERS" .Values.servers "REPLICAS" $replicas "WORKERS" (include "whale.workers" .)
       "DRAIN_SECONDS" (int .Values.drainTimeoutSeconds) }}
 {{- $ready := dict "CHANGE" (include "whale.change" .) "ALLOWED" (.Values.allowDegraded | default "")
-      "POOL_MIB" (include "whale.mib" .Values.poolSize) "READS" .Values.reads
+      "POOL_MIB" (include "whale.mib" .Values.poolSize) "READS" (.Values.reads | default "")
       "SYNCS" (.Values.syncs | default "all")
       "TLS" (include "whale.tlsSecret" .) "TOKEN_SECONDS" 180 "SETTLE_SECONDS" 20 }}
 {{- range list "upgrade" "rollback" }}
