@@ -327,6 +327,24 @@ class Hooks(unittest.TestCase):
         self.assertIn("1 keys", self.hook("restore", "restore.claim=a"))
         self.assertIn("already restored", self.hook("restore", "restore.claim=a"))
 
+    def test_4_restore_tells_new_coordinators_their_first_version(self):
+        self.hook("backup", "backup.claim=a,backup.directory=old")
+        values = "restore.claim=a,restore.directory=old"
+        self.assertIn("exist already", self.hook("version", values))
+        coordinators = [item for item in render(values) if item["kind"] == "StatefulSet"
+                        and item["metadata"]["name"] == "whale-coordinator"]
+        DB.kubectl("delete statefulset whale-coordinator --cascade=background")
+        self.assertIn("has no backup", self.hook("version", "restore.claim=a,restore.directory=no",
+                                                 fails=True))
+        self.hook("version", values)
+        apply(coordinators)
+        container, = coordinators[0]["spec"]["template"]["spec"]["containers"]
+        source, = (entry["valueFrom"]["configMapKeyRef"] for entry in container["env"]
+                   if entry["name"] == "WHALE_FIRST_VERSION")
+        listed = json.loads(run("whale", "backup", "old", "--list", "--json"))
+        self.assertEqual(DB.get(f"configmap {source['name']}")["data"][source["key"]],
+                         str(listed["first_version"]))
+
     def test_5_degraded_cluster_needs_an_override_for_each_upgrade(self):
         self.cluster.kill(3)
         self.cluster.wait_until_served_by(1, 2)

@@ -193,6 +193,13 @@ class DevTest(TestCase):
         self.assertEqual(changes, ["whale: the policy of the existing cluster was changed: "
                                    "--session-lease 1m30s --when-full refuse"])
 
+    def test_benchmark_runs_with_the_policy_that_it_was_given(self):
+        bench = ("bench", "ycsb", "--dev", "--port", PORT, "--dir", self.directory / "data",
+                 *SMALL, "--records", 10, "--operations", 10, "--timeout", "60s")
+        whale(*bench, "--when-full", "evict")
+        _, said = whale(*bench, "--when-full", "refuse", "--policy", "window-bytes=1MiB")
+        self.assertIn("was changed: --when-full refuse --window-bytes 1MiB", said)
+
     def test_flags_that_cannot_change_are_refused(self):
         data = self.directory / "data"
         with self.dev(data, "--key-tags=false", "--domain", "shm"):

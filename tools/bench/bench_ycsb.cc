@@ -205,6 +205,14 @@ uint64_t PoolBytesFor(const YcsbFlags& flags) {
 absl::StatusOr<std::unique_ptr<DevCluster>> StartDev(YcsbFlags* flags) {
   DevOptions dev = flags->dev_options;
   WHALE_RETURN_IF_ERROR(ApplyPolicy(flags->policy, &dev.cluster));
+  // A cluster that is already in --dir takes only the flags that were given.
+  std::set<std::string>& given = dev.server.pool.given;
+  for (const std::string& name : flags->dev_flags) {
+    if (flags->options->Given(name)) given.insert(name);
+  }
+  for (const std::string& part : ParseList(flags->policy)) {
+    given.insert(part.substr(0, part.find('=')));
+  }
   if (!flags->options->Given("pool-bytes")) {
     dev.server.pool.pool_bytes = PoolBytesFor(*flags);
   }
