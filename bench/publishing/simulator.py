@@ -8,7 +8,7 @@ from support.processes import run
 
 MIB = 1 << 20
 OTHER_METHODS = ("rpc", "write", "batch", "rowan", "chain", "craq", "hermes")
-WHALE_DEFAULTS: dict[str, object] = {"default_shards": True, "default_reads": True}
+WHALE_DEFAULTS: dict[str, object] = {"spread_shards": True, "default_reads": True}
 MAX_CHANGE = 0.02  # of any figure, in a run of twice the length
 MAX_DOUBLINGS = 5
 

@@ -70,7 +70,7 @@ def _endpoint(role: str, port: int, access: Optional[Path], **more: object) -> d
 
 
 class Whale(Store):
-    """Default flags, except for the pools' size. `flags` are the coordinator's."""
+    """Default flags, except for shards and the pools' size. `flags` are the coordinator's."""
 
     def __init__(self, lab: Lab, conditions: Conditions, *flags: str, shards: int = 3,
                  pool_mib: int = POOL_MIB, fabric: str = "tcp",

@@ -84,7 +84,7 @@ LOADS = {
     "YCSB, 1 kB": {
         "A": Load(YCSB),
         "A, 5 replicas": Load(YCSB.but(replicas=5)),
-        "A, 5 replicas, 5 shards per worker": Load(YCSB.but(replicas=5), {"default_shards": False}),
+        "A, 5 replicas, 5 shards per worker": Load(YCSB.but(replicas=5), {"spread_shards": False}),
         "A, 7 replicas": Load(YCSB.but(replicas=7)),
         "B": Load(YCSB.but(workload="b")),
         "B, independent clients": Load(YCSB.but(workload="b", independent_clients=True)),

@@ -61,7 +61,7 @@ def milliseconds(store: Store, pipelines: list[Pipeline]) -> float:
 
 def rows(lab: Lab) -> Iterator[Row]:
     conditions = Conditions(on_disk=True, tls=False)
-    tagged, untagged = Whale(lab, conditions, "--key-tags"), Whale(lab, conditions)
+    tagged, untagged = Whale(lab, conditions), Whale(lab, conditions, "--key-tags=false")
 
     def gateways(number: int, *flags: str) -> dict[str, Store]:
         return {"Whale": tagged.gateway("--pipeline-order", "group", *flags, number=number),

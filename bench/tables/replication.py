@@ -30,7 +30,7 @@ NO_MIRROR = "whale, `--mirrors 0 --by-value-max-bytes 0`"
 PAPER = Case(20_000, dict(keys=128, clients=192, media_gb_per_s=6))
 SHAPES = {f"{workers}, {shards}": Case(5000, dict(
     workers=workers, shards=shards, workload="w", clients=4 * workers, keys=2400 // workers,
-    default_shards=False))
+    spread_shards=False))
     for workers, shards in ((1, 3), (4, 12), (8, 24), (24, 72), (24, 144), (24, 288))}
 
 # The results that a cell shows, and their decimals.

@@ -29,7 +29,7 @@ struct Application {
 class ApplicationTest : public ClusterTest {
  protected:
   // It has one shard.
-  void FormShipped(uint64_t seed, bool key_tags = false) {
+  void FormShipped(uint64_t seed) {
     ClusterSetup setup{.shards = 1,
                        .segment_bytes = 64 << 10,
                        .segment_slots = 64,
@@ -37,7 +37,6 @@ class ApplicationTest : public ClusterTest {
                        .max_drift_ppm = 5000};
     Prng random(seed);
     UseShippedDefaults(random, &setup);
-    setup.key_tags |= key_tags;
     Form(seed, setup);
     Run(kSecond);
   }

@@ -110,7 +110,7 @@ class WatchResumeTest : public ApplicationTest {
 
   void RunSeed(uint64_t seed) {
     Kill();
-    FormShipped(seed, /*key_tags=*/true);
+    FormShipped(seed);
     position_.clear();
     seen_.clear();
     written_.clear();

@@ -25,7 +25,7 @@ BASE = "image=whale,shards=2,coordinators=1,poolSize=256Mi,storage.size=2Gi"
 # A change of each checked value, and what its refusal says.
 FIXED = {
     "shards=3": "shards from 2 to 3",
-    "keyTags=true": "keyTags from false", "server.workers=2": "server.workers from 1 to 2",
+    "keyTags=false": "keyTags from true", "server.workers=2": "server.workers from 1 to 2",
     "storage.dax=true": "storage.dax from false", "rdma.resource=a/b": "rdma.resource from unset",
     "etcd.endpoints={http://a:1}": "etcd.endpoints from unset",
     "clusterDomain=other": "clusterDomain from cluster.local to other"}
@@ -232,7 +232,7 @@ class Placement(unittest.TestCase):
         self.space.kubectl("patch pvc data-whale-1 -p", '{"metadata": {"finalizers": null}}')
         self.space.kubectl("delete pvc data-whale-1")
         self.helm("install whale", CHART, "--set", "image=new")
-        self.assertEqual(self.flags(), ["--key-tags=false", "--shards=3"])
+        self.assertEqual(self.flags(), ["--key-tags", "--shards=1"])
 
 
 class Hooks(unittest.TestCase):

@@ -58,13 +58,20 @@ class Chart(unittest.TestCase):
             if scans:
                 self.assertIn(f"--scan-memory-bytes={scans}", manifest)
 
+    def test_new_release_has_one_shard_and_key_tags(self):
+        for values, shards, tags in (("servers=3", 1, ""), ("server.workers=2", 6, ""),
+                                     ("shards=3,keyTags=false", 3, "=false")):
+            manifest = render(values)
+            self.assertIn(f"- --shards={shards}\n", manifest)
+            self.assertIn(f"- --key-tags{tags}\n", manifest)
+
     def test_bad_values_are_named(self):
         for values, cure in (("image=", "--set image="), ("servers=2", "raise servers"),
                              ("server.memory=1Gi", "at least 1280Mi, or lower poolSize"),
                              ("storage.size=1Gi", "raise storage.size"), ("servres=4", "servres"),
                              ("server.extraArgs={--workers=2}", "set server.workers"),
                              ("server.workers=4,shards=3", "set shards=12"),
-                             ("poolSize=64Mi", "at least 256Mi"), ("poolSize=1GB", "poolSize")):
+                             ("poolSize=64Mi", "at least 128Mi"), ("poolSize=1GB", "poolSize")):
             self.assertIn(cure, render(values, fails=True))
 
 

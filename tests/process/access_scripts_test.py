@@ -150,7 +150,7 @@ class AccessTest(FirstDayTest):
         for directory in "etc", "access/host3", "access/four", "access/gate":
             self.assertEqual(settings(directory)["redis"]["sentinel-peers"], peers)
         self.assertIn("WHALE_SENTINEL_PORT=26379", text("gate/gateway.env"))
-        self.assertIn("\nWHALE_PIPELINE_ORDER=group", text("gate/gateway.env"))
+        self.assertNotIn("WHALE_PIPELINE_ORDER", text("gate/gateway.env"))
         self.assertIn("WHALE_SENTINEL_PORT=0", text("etc/gateway.env"))
         make("--remove-host four access")
         install()

@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""An existing cluster keeps its shards and its placement without any flag.
+"""A new cluster has one shard and key tags. An existing one keeps its own without any flag.
 
   default_shards_test.py WHALE [TEST...]
 
@@ -48,6 +48,21 @@ class PlacementTest(TestCase):
 
 
 class NewClusterTest(PlacementTest):
+    def test_has_one_shard_and_key_tags_and_its_first_split_needs_consent(self):
+        cluster = self.without_flags()
+        cluster.start()
+        cluster.wait_until_served_by(*SERVERS)
+        self.assertEqual(placement(cluster), (1, True))
+        refusal = cluster.tool("admin", "split", "--shards", 2, code=2).stderr.decode()
+        self.assertRegex(refusal, r"refused .*same \{tag\}.*slower.*--end-atomicity")
+        self.assertEqual(placement(cluster), (1, True))
+        cluster.tool("admin", "split", "--shards", 2, "--end-atomicity", "--wait")
+        cluster.stop(3)
+        cluster.wipe(3)
+        cluster.start(3)
+        cluster.wait_until_served_by(*SERVERS)
+        self.assertEqual(placement(cluster), (2, True))
+
     def test_servers_follow_the_flags_of_a_coordinator_that_starts_later(self):
         cluster = self.without_flags()
         cluster.coordinator_flags = ["--shards", "2", "--key-tags=false"]
@@ -56,6 +71,19 @@ class NewClusterTest(PlacementTest):
         cluster.start(COORDINATOR, 3)
         cluster.wait_until_served_by(*SERVERS)
         self.assertEqual(placement(cluster), (2, False))
+
+    def test_workers_have_three_shards_each(self):
+        cluster = self.without_flags()
+        cluster.coordinator_flags = ["--replicas", "1"]
+        cluster.server_flags += ["--workers", "2"]
+        cluster.start(COORDINATOR, 1)
+        cluster.tool("status", "--wait-whole")
+        self.assertEqual(placement(cluster), (6, True))
+
+    def test_dev_has_the_same(self):
+        for flags, expected in ((), (1, True)), (("--key-tags=false",), (1, False)):
+            with DevCluster(WHALE, self.directory, PORT, "--replicas", 1, *POOL, *flags) as dev:
+                self.assertEqual(placement(dev), expected)
 
 
 class ExistingClusterTest(PlacementTest):

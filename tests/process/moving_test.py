@@ -201,7 +201,7 @@ class MovingTest(TestCase):
                              rf"{FIRST + 1}: its certificate is not accepted.*\(0 records")
 
     def test_cluster_that_changes(self):
-        self.start_whale()
+        self.start_whale("--key-tags=false")
         by_port = self.start_nodes()
         ids = {node: node.execute_command("CLUSTER", "MYID") for node in by_port}
         first, _, last = sorted(by_port, key=ids.get)  # as they are scanned

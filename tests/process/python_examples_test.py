@@ -27,7 +27,7 @@ class ExamplesTest(unittest.TestCase):
 
     def test_clients(self):
         cluster = self.enterContext(
-            DevCluster(str(WHALE), self.work, PORT, "--key-tags", "--fabric", "tcp"))
+            DevCluster(str(WHALE), self.work, PORT, "--fabric", "tcp"))
         self.start_tls_cluster()
         cluster.tool("load", "-", stdin=b"order/2024-1\tbook\nprize\tonce\n{cart7}wanted\tpen\n")
         self.assertRegex(run(CPP).stdout, rb"^hello has version \d+\n1\norder/2024-1 book\n$")

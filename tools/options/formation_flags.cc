@@ -135,6 +135,7 @@ void AddFormationFlags(Options* options, control::ClusterOptions* cluster,
                        uint32_t shards) {
   const Options::Section section(options, "New cluster");
   cluster->shard_count = shards;
+  cluster->key_tags = control::kDefaultKeyTags;
   options->AddCount("replicas", &cluster->replicas,
                     "servers that hold each shard", 1, control::kMaxReplicas);
   AddShardsFlag(
@@ -143,7 +144,8 @@ void AddFormationFlags(Options* options, control::ClusterOptions* cluster,
       "the servers' pools");
   options->AddFlag("key-tags", &cluster->key_tags,
                    "place keys with the same {tag} in one shard, so that a "
-                   "transaction can have them all; only for a new cluster");
+                   "transaction can have them all. A new cluster has key tags "
+                   "unless this is --key-tags=false");
   options->AddCount(
       "first-version", &cluster->first_version,
       "begin all versions at or above this one, so that they keep "
@@ -223,7 +225,10 @@ std::vector<std::string> FormationArguments(
       cluster.evicts ? "evict" : "refuse",
       "--primaries-on",
       number(cluster.primaries_on)};
-  if (cluster.key_tags) arguments.emplace_back("--key-tags");
+  // The coordinator warns if a given flag differs from the stored cluster.
+  if (cluster.key_tags != control::kDefaultKeyTags) {
+    arguments.emplace_back("--key-tags=false");
+  }
   if (cluster.first_version != 0) {
     arguments.insert(arguments.end(),
                      {"--first-version", number(cluster.first_version)});

@@ -76,7 +76,7 @@ absl::Status Run(ServeFlags* flags) {
   WHALE_RETURN_IF_ERROR(KeepWorkersOfPools(flags));
   if (server.pool.shards == 0) {
     server.pool.given.erase("shards");
-    server.pool.shards = kShardsPerWorker * flags->workers;
+    server.pool.shards = DefaultShards(flags->workers);
   }
   if (flags->workers == 1) return daemon::RunServer(server);
   if (flags->worker == 0) return daemon::RunHost(server, flags->workers);
@@ -177,7 +177,8 @@ void RegisterServe(Program& program) {
   AddShardsFlag(
       &options, &server.pool.shards,
       "number of shards of the cluster, for a new pool; auto: as many as "
-      "the cluster has. A new cluster gets 3 for each of --workers");
+      "the cluster has. A new cluster gets 1, or with several --workers 3 for "
+      "each");
   AddSecurityFlags(&options, &flags->security);
   AddServeFlags(&options, &server);
   options.IgnoredIf({"worker"}, "it is for several --workers", [flags] {

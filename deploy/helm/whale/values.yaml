@@ -23,7 +23,7 @@ poolSize: 1Gi
 # Of each shard. An upgrade changes it with `whale admin set-replicas`.
 replicas: 3
 # Both are fixed at the first install. If they are unset, an existing release keeps its own.
-# A new one then gets no key tags, and three shards for each of `server.workers`.
+# A new one then gets key tags, and one shard, or three for each of several `server.workers`.
 # To get more shards later, use `whale admin split`.
 shards: null
 keyTags: null

@@ -4,7 +4,7 @@ keeps its own. They are in the record of files/fixed.sh, or else in the flags of
 {{- $name := include "whale.name" . }}
 {{- $space := .Release.Namespace }}
 {{- $workers := include "whale.workers" . | int }}
-{{- $found := dict "shards" (mul 3 $workers) "keyTags" false }}
+{{- $found := dict "shards" (ternary 1 (mul 3 $workers) (eq $workers 1)) "keyTags" true }}
 {{- if or (kindIs "invalid" .Values.shards) (kindIs "invalid" .Values.keyTags) }}
 {{- $exists := false }}
 {{- with lookup "apps/v1" "StatefulSet" $space $name }}
