@@ -165,7 +165,7 @@ def main() -> None:
                 DevCluster(sys.argv[1], Path(directory), port, "--shards", shards,
                            "--pool-bytes", "256MiB") as cluster, \
                 Valkey(Path(directory), ports[1]):
-            cluster.start_gateway(ports[0])
+            cluster.start_gateway(ports[0], *(() if shards == 1 else ("--cross-group", "allow")))
             equal = compare(ports, steps // 2, seed, shards)
             print(f"seed {seed}, {shards} shards: {equal} replies are equal")
 

@@ -52,12 +52,7 @@ sed -i -e '/^ *"set-max-intset-entries" 512/d' \
 
 failed=0
 for file in "$@"; do
-  # Those of strings and keys also hold across groups.
-  case $file in
-    unit/multi | unit/scripting | unit/type/hash | unit/type/set) shards=1 ;;
-    *) shards=3 ;;
-  esac
-  start_dev --redis-port $((port + 1)) --shards "$shards" --pool-bytes 512MiB
+  start_dev --redis-port $((port + 1)) --pool-bytes 512MiB
   # One test of unit/scan is silent for 60,000 writes, one after the other.
   (cd "$work" && timeout 900 tclsh tests/test_helper.tcl \
     --host 127.0.0.1 --port $((port + 1)) --singledb --ignore-encoding \

@@ -121,7 +121,9 @@ class Whale(Store):
     def gateway(self, *flags: str, number: int = 1) -> Store:
         port = self.cluster.port + number
         tls = ["--tls", *tls_flags(self.access)] if self.access else []
-        gateway = self.cluster.start_gateway(port, "--timeout", "50s", *tls, *flags)
+        # With several shards, an MGET or MULTI of random keys cannot be atomic.
+        gateway = self.cluster.start_gateway(port, "--timeout", "50s", "--cross-group", "allow",
+                                             *tls, *flags)
         return Store(self.conditions, [*self.servers, gateway],
                      {**self.endpoint, "role": "resp", "port": port})
 

@@ -60,7 +60,7 @@ struct Facts {
   bool may_flush = false;  // clients may delete all keys at once
   // A client's further commands wait while it has this many unread bytes.
   size_t max_reply_bytes = 1 << 20;
-  bool refuses_cross_group = false;
+  bool refuses_cross_group = true;
   bool orders_by_group = false;  // see session/lines.h
   uint32_t bulk_multi = 0;       // see session/replay.h
   bool merges_writes = true;     // that wait for the same key

@@ -55,7 +55,7 @@ class EventsTest(TestCase):
         self.cluster.server_flags = ["--shards", "1", "--pool-bytes", "256MiB"]
         self.start()
         for gateway in (1, 2):
-            self.cluster.start_gateway(PORT + gateway, "--timeout", "60s")
+            self.cluster.start_gateway(PORT + gateway, "--timeout", "60s", "--cross-group", "allow")
 
     def start(self):
         self.cluster.start()

@@ -111,7 +111,7 @@ class GroupsTest(ClusterTest):
 
     def start_gateway(self, port):
         gateway = self.enterContext(subprocess.Popen(
-            [WHALE, "redis", "--port", str(port), "--cross-group", "refuse", "--allow-flush"],
+            [WHALE, "redis", "--port", str(port), "--allow-flush"],
             stderr=subprocess.DEVNULL))
         self.addCleanup(gateway.kill)
         wait_for("the gateway", lambda: is_listening(port) or gateway.poll() is not None)

@@ -189,5 +189,25 @@ class SeveralShardsTest(OneShardTest):
     cluster_flags = ["--shards", "2", "--pool-bytes", "256MiB", "--key-tags"]
 
 
+class DefaultsTest(ClusterTest):
+    cluster_flags = ["--pool-bytes", "256MiB"]
+
+    def test_large_commands_are_atomic_or_refused(self):
+        self.cluster.start_gateway(GATEWAY_PORTS[0], "--timeout", "60s")
+        store = self.enterContext(contextlib.closing(redis.Redis("127.0.0.1", GATEWAY_PORTS[0])))
+        keys = [f"user:{n}" for n in range(20_000)]
+        store.mset(dict.fromkeys(keys, 1))
+        pipeline = store.pipeline()
+        for key in keys:
+            pipeline.incr(key)
+        self.assertEqual(pipeline.execute(), [2] * len(keys))
+        self.assertEqual(store.mget(keys), [b"2"] * len(keys))
+        self.assertEqual(store.delete(*keys), len(keys))
+        self.assertEqual(store.info("stats")["cross_group_commands"], 0)
+        with self.assertRaisesRegex(redis.ResponseError, "too large.*transaction=False"):
+            store.pipeline().set("a", b"v" * (3 << 20)).set("b", b"v" * (3 << 20)).execute()
+        self.assertEqual(store.pipeline().dbsize().execute(), [0])
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -254,7 +254,8 @@ class GatewayTest(TestCase):
         cluster = self.serving_cluster(shards=2)
         cluster.start_gateway(FIRST, "--metrics-port", HTTP, *PATIENT)
         client = self.client(FIRST)
-        client.mset({"a": 1, "b": 1})
+        client.set("a", 1)
+        client.set("b", 1)
         each = "for _, key in ipairs(KEYS) do redis.call(ARGV[1], key, 9000) end"
         client.eval(each, 2, "a", "b", "expire")
         self.assertGreater(min(client.ttl("a"), client.ttl("b")), 8000)
@@ -264,7 +265,8 @@ class GatewayTest(TestCase):
                  in cluster.tool("status", code=None).stdout)
 
     def test_script_deletes_more_keys_than_unpack_takes(self):
-        self.serving_cluster(shards=2).start_gateway(FIRST, "--script-timeout", "60s", *PATIENT)
+        self.serving_cluster(shards=2).start_gateway(
+            FIRST, "--script-timeout", "60s", "--cross-group", "allow", *PATIENT)
         client = self.client(FIRST)
         client.mset({"other": 1} | {f"page:{n}": n for n in range(9000)})
         cursor, first = client.eval("return redis.call('scan', 0, 'count', 500)", 0)

@@ -66,6 +66,8 @@ class Cluster:
         self.start_dev(directory)
 
     def start_gateway(self, port, *arguments):
+        if "--cross-group" not in arguments:  # the cluster has several shards
+            arguments += ("--cross-group", "allow")
         return self.dev.start_gateway(
             port, "--cluster", f"localhost:{self.port}", "--stall-timeout", "5s",
             "--timeout", "30s", "--allow-flush", *arguments)

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The layout of the manual's set-up, on loopback: three servers with disks, key tags, and three
+# The layout of the manual's set-up, on loopback: three servers with disks, and three
 # gateways with Sentinel and the settings of gateway.env. Sourced, with the program in $whale.
 #
 # With $OLD_WHALE, gateway 3 is that program, as during an upgrade.
@@ -24,9 +24,9 @@ start_gateway() { # NUMBER
 
 start_layout() {
   local number
-  start_coordinator --key-tags --shards 3
+  start_coordinator
   for number in 1 2 3; do
-    start_server $number --shards 3 --domain disk --pool-bytes 256MiB --fabric tcp \
+    start_server $number --domain disk --pool-bytes 256MiB --fabric tcp \
       --fabric-listen "127.0.0.1:$((port + 20 + number))"
   done
   await "$whale" put greeting hello --cluster "127.0.0.1:$port"

@@ -63,17 +63,19 @@ int RunRedis(RedisFlags* flags, const Options& options) {
   return status.ok() ? kExitOk : PrintError(status);
 }
 
-// A flag with two values, of which `usual` is the default.
-void AddChoice(Options* options, const char* name, const std::string& usual,
-               const std::string& other, bool* is_other, const char* help) {
-  options->Add(name, "TEXT", usual, help, [=](std::string_view text) {
-    const std::string word = absl::AsciiStrToLower(std::string(text));
-    if (word != usual && word != other) {
-      return absl::InvalidArgumentError("give " + usual + " or " + other);
-    }
-    *is_other = word == other;
-    return absl::OkStatus();
-  });
+// A flag with two values. The present value of `is_second` is the default.
+void AddChoice(Options* options, const char* name, const std::string& first,
+               const std::string& second, bool* is_second, const char* help) {
+  options->Add(
+      name, "TEXT", *is_second ? second : first, help,
+      [=](std::string_view text) {
+        const std::string word = absl::AsciiStrToLower(std::string(text));
+        if (word != first && word != second) {
+          return absl::InvalidArgumentError("give " + first + " or " + second);
+        }
+        *is_second = word == second;
+        return absl::OkStatus();
+      });
 }
 
 void AddSentinelFlags(Options* options, gateway::SentinelOptions* sentinel) {
@@ -144,10 +146,11 @@ void RegisterRedis(Program& program) {
   options.AddFlag("allow-flush", &gateway.allow_flush,
                   "clients that may write may also delete all keys at once "
                   "(FLUSHALL, FLUSHDB)");
-  AddChoice(
-      &options, "cross-group", "allow", "refuse", &gateway.refuses_cross_group,
-      "commands and transactions on several groups of keys are not atomic; "
-      "allow runs and counts them, refuse replies CROSSSLOT");
+  AddChoice(&options, "cross-group", "allow", "refuse",
+            &gateway.refuses_cross_group,
+            "for commands and transactions that cannot be atomic, such as "
+            "those on several groups of keys: "
+            "refuse replies CROSSSLOT, allow runs them without atomicity");
   AddChoice(&options, "pipeline-order", "connection", "group",
             &gateway.orders_by_group,
             "a command keeps its place among all commands of its connection, "
