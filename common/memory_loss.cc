@@ -92,6 +92,7 @@ void OnSignal(int signal_number, siginfo_t* info, void* /*context*/) {
     if (const auto last_words = before_fatal_loss.load()) last_words();
     // The access comes again, and ends the process.
     signal(signal_number, SIG_DFL);
+    if (info->si_code <= 0) raise(signal_number);  // it was sent
   }
   errno = saved_errno;
 }

@@ -86,5 +86,14 @@ TEST(LoggingDeathTest, LastLinesBeforeACrashArrive) {
               ::testing::KilledBySignal(SIGBUS), "test: the last line");
 }
 
+TEST(LoggingDeathTest, CrashNamesItsSignalTheReleaseAndABacktrace) {
+  const std::string release = "the last line\nwhale [0-9.]+ .* crashed with ";
+  EXPECT_EXIT((LogLastLines(), std::abort()),
+              ::testing::KilledBySignal(SIGABRT),
+              release + "SIGABRT; backtrace:\n.*daemon_tests");
+  EXPECT_EXIT((LogLastLines(), WatchedMapping::TakeSignal(), raise(SIGBUS)),
+              ::testing::KilledBySignal(SIGBUS), release + "SIGBUS");
+}
+
 }  // namespace
 }  // namespace whale::daemon::log_queue_test

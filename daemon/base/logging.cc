@@ -6,8 +6,6 @@
 #include <spdlog/spdlog.h>
 #include <unistd.h>
 
-#include <array>
-#include <csignal>
 #include <memory>
 #include <mutex>
 #include <nlohmann/json.hpp>
@@ -16,11 +14,11 @@
 #include "absl/strings/str_cat.h"
 #include "common/file_descriptor.h"
 #include "common/log_limit.h"
-#include "common/memory_loss.h"
 #include "common/printable.h"
 #include "common/units.h"
 #include "common/write_all.h"
 #include "control/rpc/quiet_log.h"
+#include "daemon/base/crashes.h"
 #include "daemon/base/log_file.h"
 #include "daemon/base/log_queue.h"
 
@@ -35,7 +33,6 @@ bool json = false;
 // Never destroyed: threads may log while the process exits.
 std::string& process_name = *new std::string;
 LogQueue* log_queue = nullptr;
-std::array<struct sigaction, NSIG> earlier_actions;
 
 class QueueSink final : public spdlog::sinks::base_sink<std::mutex> {
   void sink_it_(const spdlog::details::log_msg& message) override {
@@ -58,13 +55,6 @@ void ReopenOnWriter() {
     Log(LogLevel::kInfo,
         *reopened ? "log reopened" : "SIGHUP: the log is no file to reopen");
   }
-}
-
-void FlushBeforeCrash(int signal, siginfo_t* info, void* /*context*/) {
-  log_queue->Flush(kLogFlushMs);
-  sigaction(signal, &earlier_actions[signal], nullptr);
-  // A fault comes again by itself, with its address for the core dump.
-  if (info->si_code <= 0) raise(signal);
 }
 
 void LogForGrpc(control::GrpcLogKind kind, std::string_view text) {
@@ -94,14 +84,7 @@ void StartLogQueue() {
   log_queue =
       new LogQueue({write, &ReopenOnWriter, on_gap}, kMaxQueuedLogBytes);
   own_logger = new spdlog::logger("whale", std::make_shared<QueueSink>());
-  struct sigaction action = {};
-  action.sa_sigaction = &FlushBeforeCrash;
-  action.sa_flags = SA_SIGINFO | SA_ONSTACK;
-  for (const int signal : {SIGABRT, SIGSEGV, SIGILL, SIGFPE, SIGBUS}) {
-    sigaction(signal, &action, &earlier_actions[signal]);
-  }
-  // Servers take SIGBUS over.
-  WatchedMapping::BeforeFatalLoss([] { log_queue->Flush(kLogFlushMs); });
+  ReportCrashes([] { return log_queue->Flush(kLogFlushMs); });
   control::SendGrpcLogTo(&LogForGrpc);
 }
 

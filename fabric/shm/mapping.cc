@@ -63,6 +63,8 @@ absl::StatusOr<Mapping> Mapping::MapOfPeer(int fd, uint64_t length_bytes,
                                            bool writable, bool populate) {
   WHALE_ASSIGN_OR_RETURN(Mapping mapping,
                          Map(fd, length_bytes, writable, populate));
+  // It may be the peer's whole pool.
+  madvise(mapping.base_, mapping.length_bytes_, MADV_DONTDUMP);
   mapping.watched_ =
       WatchedMapping::OfPeer(mapping.base_, mapping.length_bytes_);
   return mapping;
