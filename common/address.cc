@@ -110,10 +110,11 @@ std::string WithoutPassword(std::string_view address) {
     const size_t begin = has_scheme ? colon + 3 : prefix;
     // In "a:b?c@d", either the password has a '?', or the query has an '@'.
     // The secret may then be on either side of the '@'.
-    const size_t end = text.find('?') < at ? text.size() : at;
+    const size_t end = text.find_first_of("?=") < at ? text.size() : at;
     text.replace(begin, end - begin, "***");
   }
-  const size_t query = text.find('?');
+  // StackExchange.Redis has the form HOST:PORT,password=SECRET.
+  const size_t query = text.find_first_of("?=");
   if (query != std::string::npos && query + 1 < text.size()) {
     text.replace(query + 1, std::string::npos, "***");
   }
@@ -121,7 +122,7 @@ std::string WithoutPassword(std::string_view address) {
 }
 
 bool MayHavePassword(std::string_view text) {
-  const size_t last = text.find_last_of("@?");
+  const size_t last = text.find_last_of("@?=");
   return last != std::string_view::npos && text.find(':') < last;
 }
 

@@ -36,8 +36,8 @@ absl::StatusOr<std::string> ParseHost(std::string_view text);
 bool IsLoopbackHost(std::string_view host);
 
 // An address or URL as a message may show it: "***" replaces all between the
-// scheme and the last '@', and all after a '?'. Split a list only afterwards,
-// since a password may contain commas.
+// scheme and the last '@', and all after a '?' or a '='. Split a list only
+// afterwards, since a password may contain commas.
 std::string WithoutPassword(std::string_view address);
 // Whether a text of unknown meaning may be an address with a password, as in
 // "USER:PASSWORD@HOST" or "SCHEME://HOST?password=PASSWORD".

@@ -78,6 +78,8 @@ TEST(WithoutPassword, HidesWhateverMayBeASecret) {
   EXPECT_EQ(WithoutPassword("redis://host?user=me@example.com&password=a"),
             "redis://***");
   EXPECT_EQ(WithoutPassword("host:1?password=a@b"), "***");
+  EXPECT_EQ(WithoutPassword("host:1,password=a,b"), "host:1,password=***");
+  EXPECT_EQ(WithoutPassword("host:1,password=a@b"), "***");
   EXPECT_EQ(WithoutPassword("etcd:http://me:a?b@host"), "etcd:http://***");
 }
 

@@ -10,8 +10,12 @@
 #include <cstring>
 #include <filesystem>
 #include <iterator>
+#include <map>
+#include <mutex>
+#include <system_error>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "common/address.h"
 #include "common/status_macros.h"
@@ -30,6 +34,49 @@ absl::Status CannotRead(const std::string& name, std::string_view reason) {
 
 std::string_view ReasonOf(int error) {
   return error == EISDIR ? "is a directory" : std::strerror(error);
+}
+
+// A password may contain a dot, too. So in a text that does not begin like a
+// path, only the usual extensions count.
+bool HasFileExtension(const std::string& path) {
+  constexpr std::string_view kUsual[] = {
+      ".cer",  ".cert",   ".conf",  ".crt",    ".env",
+      ".json", ".key",    ".pass",  ".pem",    ".pwd",
+      ".txt",  ".secret", ".token", ".tokens", ".password"};
+  constexpr size_t kMaxExtensionBytes = 9;
+  const std::string extension = std::filesystem::path(path).extension();
+  if (extension.size() < 2 || extension.size() > kMaxExtensionBytes ||
+      !std::all_of(extension.begin() + 1, extension.end(),
+                   absl::ascii_isalnum) ||
+      path.find('\n') != std::string::npos || MayHavePassword(path)) {
+    return false;
+  }
+  return std::ranges::count(kUsual, extension) > 0 || path.starts_with("./") ||
+         path.starts_with("../") ||
+         (path.starts_with('/') && extension.size() <= 5);
+}
+
+struct Origins {
+  std::mutex mutex;
+  std::map<std::string, std::string> by_path;  // absolute
+};
+
+Origins& AllOrigins() {
+  static auto* const origins = new Origins;
+  return *origins;
+}
+
+std::string AbsoluteText(const std::string& path) {
+  std::error_code ignored;
+  return std::filesystem::absolute(path, ignored);
+}
+
+std::string OriginText(const std::string& path) {
+  Origins& origins = AllOrigins();
+  const std::lock_guard lock(origins.mutex);
+  const auto found = origins.by_path.find(AbsoluteText(path));
+  if (found == origins.by_path.end()) return "";
+  return absl::StrCat(" (from ", found->second, ")");
 }
 
 enum class TextEncoding : uint8_t { kUtf8, kUtf16Le, kUtf16Be, kUtf32 };
@@ -146,7 +193,8 @@ absl::StatusOr<InputFile> InputFile::Open(const std::string& path) {
     const std::string_view reason = ReasonOf(errno);
     // A URL with a wrong scheme is taken for the name of a file.
     const bool is_address = !path.starts_with('/') && MayHavePassword(path);
-    return CannotRead(is_address ? WithoutPassword(path) : path, reason);
+    return CannotRead(
+        (is_address ? WithoutPassword(path) : path) + OriginText(path), reason);
   }
   // Before anything else is done for it; Read would say so much later.
   struct stat info;
@@ -232,22 +280,30 @@ absl::StatusOr<std::string> ReadBinary(const std::string& path) {
 absl::Status CheckSecretPath(std::string_view option, const std::string& path) {
   struct stat info;
   if (stat(path.c_str(), &info) == 0) return absl::OkStatus();
-  const std::string_view reason = ReasonOf(errno);
+  const int error = errno;
+  const std::string origin = OriginText(path);
+  if (HasFileExtension(path)) {
+    return CannotRead(absl::StrCat(std::string(option), " ", path, origin),
+                      ReasonOf(error));
+  }
   std::filesystem::path directory = std::filesystem::path(path).parent_path();
   while (directory.has_relative_path() && stat(directory.c_str(), &info) != 0) {
     directory = directory.parent_path();
   }
   return CannotRead(
-      absl::StrCat(std::string(option), " ", (directory / "***").string()),
-      absl::StrCat(std::string(reason),
-                   "; give the path of a file, not its contents (*** hides the "
-                   "part that was not found, which may be a secret)"));
+      absl::StrCat(std::string(option), " ", (directory / "***").string(),
+                   origin),
+      absl::StrCat(
+          std::string(ReasonOf(error)),
+          error == EACCES ? "" : "; give the path of a file, not its contents",
+          " (*** hides the part that was not found, which may be a "
+          "secret)"));
 }
 
-absl::Status CheckCertificatePath(std::string_view option,
-                                  const std::string& path) {
-  const bool is_name = path.ends_with(".pem") || path.ends_with(".crt");
-  return is_name ? absl::OkStatus() : CheckSecretPath(option, path);
+void NoteOrigin(const std::string& path, const std::string& origin) {
+  Origins& origins = AllOrigins();
+  const std::lock_guard lock(origins.mutex);
+  origins.by_path[AbsoluteText(path)] = origin;
 }
 
 }  // namespace whale

@@ -59,14 +59,15 @@ absl::StatusOr<std::string> ReadText(const std::string& path);
 // The bytes of a small file (at most 16 MiB) that is not text.
 absl::StatusOr<std::string> ReadBinary(const std::string& path);
 
-// Fails if `path`, the value of an option for a file with a key, token or
-// password, does not exist. The value may then be the secret itself, so the
-// error has only the option's name and the longest directory that exists.
+// Fails if `path`, the value of an option for a file with a key, token,
+// password or certificate, does not exist. The value may then be a secret. So
+// unless it ends in a file extension, the error has only the option's name and
+// the longest directory that exists.
 absl::Status CheckSecretPath(std::string_view option, const std::string& path);
-// The same for a certificate, whose option may get the key by mistake. A value
-// that ends like the name of such a file passes, so later errors show it.
-absl::Status CheckCertificatePath(std::string_view option,
-                                  const std::string& path);
+
+// Makes the errors about the file `path` say where that value came from, such
+// as a variable. Safe from any thread.
+void NoteOrigin(const std::string& path, const std::string& origin);
 
 }  // namespace whale
 

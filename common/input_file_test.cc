@@ -94,5 +94,28 @@ TEST(DecodeTextTest, EndlessSourceIsReadOnlyAsFarAsItIsNeeded) {
   }
 }
 
+std::string WhyNoSecretFile(const std::string& path) {
+  return std::string(CheckSecretPath("--option", path).message());
+}
+
+TEST(SecretPathTest, MistypedPathIsShownIfItEndsInAnExtension) {
+  for (const char* path : {"/etc/wahle/key.pem", "/etc/wahle/key.pme",
+                           "app.token", "./app.tokne"}) {
+    EXPECT_EQ(WhyNoSecretFile(path), std::string("cannot read --option ") +
+                                         path + ": No such file or directory");
+  }
+  for (const char* secret :
+       {"/k8Qw/2Zr7+Lw0=", "/etc/k8Qw", "k8Qw.horse", "k8Qw.eyJz.SflKxwRJSMeKKF",
+        "user:k8Qw@host.txt", "k8Qw\nkey.pem"}) {
+    EXPECT_THAT(WhyNoSecretFile(secret), testing::Not(HasSubstr("k8Qw")));
+  }
+}
+
+TEST(SecretPathTest, ErrorSaysWhereTheValueCameFrom) {
+  NoteOrigin("forgotten.token", "WHALE_TOKEN_FILE");
+  EXPECT_THAT(WhyNoSecretFile("forgotten.token"),
+              HasSubstr("forgotten.token (from WHALE_TOKEN_FILE): "));
+}
+
 }  // namespace
 }  // namespace whale::input_file_test

@@ -166,8 +166,8 @@ absl::StatusOr<std::string> ReadNonEmpty(const std::string& path) {
 }
 
 absl::StatusOr<fabric::TcpTls> ReadTlsFiles(const TlsFiles& files) {
-  WHALE_RETURN_IF_ERROR(CheckCertificatePath("tls-ca", files.ca));
-  WHALE_RETURN_IF_ERROR(CheckCertificatePath("tls-cert", files.certificate));
+  WHALE_RETURN_IF_ERROR(CheckSecretPath("tls-ca", files.ca));
+  WHALE_RETURN_IF_ERROR(CheckSecretPath("tls-cert", files.certificate));
   WHALE_RETURN_IF_ERROR(CheckSecretPath("tls-key", files.key));
   fabric::TcpTls pem;
   WHALE_ASSIGN_OR_RETURN(pem.ca, ReadNonEmpty(files.ca));

@@ -48,6 +48,12 @@ class SecretsTest(TestCase):
         self.refused("volume", "serve", "disk", *at, "--port", PORT + 1, "--nbd-tls-dir", KEY,
                      names="--nbd-tls-dir")
 
+    def test_mistyped_path_is_shown_with_its_origin(self):
+        config = self.directory / "whale.toml"
+        config.write_text('\ntoken-file = "/etc/wahle/app.token"\n')
+        said = run(WHALE, "get", "k", "--cluster", ADDRESS, "--config", config, code=2).stderr
+        self.assertRegex(said.decode(), r"/etc/wahle/app.token \(from .*whale.toml.*2\): No such")
+
     def test_command_lines_that_cannot_be_parsed(self):
         self.refused("put", "--tls-key", *KEY.split(), "k", "v", names="too many arguments")
         self.refused("status", "--token-file", "admin", TOKEN, names="too many arguments")

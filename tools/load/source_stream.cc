@@ -36,9 +36,7 @@ const char* TlsReason() {
 }
 
 absl::Status BadPem(const char* flag, const std::string& file) {
-  WHALE_RETURN_IF_ERROR(std::string_view(flag) == "--source-key"
-                            ? CheckSecretPath(flag, file)
-                            : CheckCertificatePath(flag, file));
+  WHALE_RETURN_IF_ERROR(CheckSecretPath(flag, file));
   const absl::StatusOr<InputFile> opened = InputFile::Open(file);
   return absl::InvalidArgumentError(
       opened.ok()

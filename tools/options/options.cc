@@ -12,6 +12,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "common/address.h"
+#include "common/input_file.h"
 #include "common/status_macros.h"
 #include "common/unit_text.h"
 
@@ -381,6 +382,7 @@ absl::Status Options::Resolve(const ConfigFile& file,
     if (!status.ok()) return status;
   }
   for (const Flag& flag : flags_) {
+    if (!flag.place.empty()) NoteOrigin(flag.text, flag.place);
     WarnIfIgnored(flag);
     FindClusterConflict(flag, file);
   }
