@@ -116,6 +116,7 @@ absl::StatusOr<ChannelMaker> ChannelMaker::Create(
   if (security.tls.empty()) return maker;
   WHALE_RETURN_IF_ERROR(CheckSecurity(security, ""));
   WHALE_ASSIGN_OR_RETURN(maker.source_, TlsSource::Open(security.tls));
+  maker.source_->AddUse({.calls = true});
   return maker;
 }
 
@@ -188,6 +189,7 @@ absl::StatusOr<std::shared_ptr<grpc::ServerCredentials>> ServerCredentialsOf(
     const TlsFiles& tls) {
   if (tls.empty()) return grpc::InsecureServerCredentials();
   WHALE_ASSIGN_OR_RETURN(auto source, TlsSource::Open(tls));
+  source->AddUse({.serves = true});
   return TlsServerCredentials(std::move(source));
 }
 

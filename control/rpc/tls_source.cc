@@ -1,5 +1,6 @@
 #include "control/rpc/tls_source.h"
 
+#include <algorithm>
 #include <array>
 #include <filesystem>
 #include <map>
@@ -63,6 +64,40 @@ std::shared_ptr<const Certificates> TlsSource::Current(absl::Time now) {
   return current_;
 }
 
+void TlsSource::AddUse(const CertificateUse& use) {
+  const std::lock_guard lock(mutex_);
+  use_.calls |= use.calls;
+  use_.serves |= use.serves;
+  use_.hosts.insert(use.hosts.begin(), use.hosts.end());
+}
+
+CertificateFaults TlsSource::Faults() {
+  std::unique_lock lock(mutex_);
+  const std::shared_ptr<const Certificates> current = current_;
+  const CertificateUse use = use_;
+  lock.unlock();
+  return FaultsOf(files_, current->pem, use);
+}
+
+absl::Status TlsSource::CheckRenewal(const Certificates& next, absl::Time now) {
+  // Peers never see the CAs that this process trusts, so those may change in
+  // any way.
+  const absl::Time end = std::min(current_->expiry, current_->ca_expiry);
+  if (now >= end || next.pem.certificate == current_->pem.certificate) {
+    return absl::OkStatus();
+  }
+  std::unique_lock lock(mutex_);
+  const CertificateUse use = use_;
+  lock.unlock();
+  const CertificateFaults known = FaultsOf(files_, current_->pem, use);
+  for (const auto& [subject, text] : FaultsOf(files_, next.pem, use)) {
+    if (known.contains(subject)) continue;
+    recheck_at_ = std::min(recheck_at_, end);
+    return absl::InvalidArgumentError(text);
+  }
+  return absl::OkStatus();
+}
+
 absl::Status TlsSource::Read(absl::Time now) {
   if (now < last_read_at_) recheck_at_ = now;
   last_read_at_ = now;
@@ -75,6 +110,9 @@ absl::Status TlsSource::Read(absl::Time now) {
   // The data path has another library, which could not report a refusal later.
   if (verdict_.ok() && current_ != nullptr) {
     verdict_ = fabric::tcp::TlsContext::Create(certificates->pem).status();
+  }
+  if (verdict_.ok() && current_ != nullptr) {
+    verdict_ = CheckRenewal(*certificates, now);
   }
   if (!verdict_.ok()) return verdict_;
   const std::lock_guard lock(mutex_);

@@ -2,7 +2,9 @@
 // files, so that a renewal needs no restart.
 //
 // followed_files.h says who reads them, and when. Files that fail the checks
-// change nothing, so they may be replaced one by one.
+// change nothing, so they may be replaced one by one. Neither does a
+// certificate with a fault (certificate_use.h) that the one in use does not
+// have, until that one expires.
 //
 // Thread-safety: all functions from any thread. No caller waits for another
 // caller's reading.
@@ -16,6 +18,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "control/rpc/certificate_use.h"
 #include "control/rpc/followed_files.h"
 #include "control/rpc/security.h"
 #include "control/rpc/tls_files.h"
@@ -34,9 +37,16 @@ class TlsSource final : public FollowedFiles {
   // pointer changes only with the certificates.
   std::shared_ptr<const Certificates> Current(absl::Time now = absl::Now());
 
+  // Adds to what the process does with the certificate.
+  void AddUse(const CertificateUse& use);
+  // Of the certificate in use.
+  CertificateFaults Faults();
+
  private:
   explicit TlsSource(TlsFiles files);
   absl::Status Read(absl::Time now) override;
+  // Why `next` must not replace the current certificates; else OK.
+  absl::Status CheckRenewal(const Certificates& next, absl::Time now);
 
   const TlsFiles files_;  // absolute, because the program may call chdir
 
@@ -47,6 +57,7 @@ class TlsSource final : public FollowedFiles {
   absl::Status verdict_;    // of that check
 
   std::mutex mutex_;
+  CertificateUse use_;                           // guarded by mutex_
   std::shared_ptr<const Certificates> current_;  // set by Read, with mutex_
 };
 

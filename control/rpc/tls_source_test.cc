@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <set>
 #include <string>
+#include <utility>
 
 #include "control/rpc/test_tls_files.h"
 #include "fabric/tcp/test_certificates.h"
@@ -46,6 +47,45 @@ TEST_F(TlsSourceTest, BundleNeedsOneValidCaInAnyPlace) {
   }
   Write({expired + expired, first_.certificate, first_.key});
   EXPECT_THAT(WhyRefused(), HasSubstr("/ca has expired"));
+}
+
+TEST_F(TlsSourceTest, RenewalThatPeersWouldRefuseWaitsUntilTheOldOneExpires) {
+  const std::pair<TcpTls, std::string> renewals[] = {
+      {MakeTestTls({.purposes = "serverAuth"}), "usage clientAuth"},
+      {MakeTestTls({.purposes = "clientAuth"}), "usage serverAuth"},
+      {MakeTestTls({.names = "IP:127.0.0.2"}), "is not for 127.0.0.1"},
+      {{first_.ca, second_.certificate, second_.key}, "does not lead to a CA"}};
+  for (const auto& [renewal, cause] : renewals) {
+    const TcpTls old = MakeTestTls({.seconds_left = 3600});
+    Write(old);
+    const auto source = *TlsSource::Open(files_);
+    source->AddUse({.calls = true, .serves = true, .hosts = {"127.0.0.1"}});
+    EXPECT_TRUE(source->Faults().empty());
+    Write(renewal);
+    EXPECT_THAT(WhyRefused(absl::Minutes(1)), HasSubstr(cause));
+    EXPECT_EQ(source->Current(now_ + absl::Minutes(2))->pem.certificate,
+              old.certificate);
+    EXPECT_FALSE(source->problem().ok());
+    EXPECT_EQ(source->Current(now_ + absl::Hours(2))->pem.certificate,
+              renewal.certificate);
+    EXPECT_EQ(source->Faults().size(), 1U);
+  }
+}
+
+TEST_F(TlsSourceTest, RenewalNeedsOnlyWhatIsUsedAndWhatTheOldOneHas) {
+  Write(MakeTestTls({.names = "DNS:*.whale.test"}));
+  const auto source = *TlsSource::Open(files_);
+  source->AddUse({.calls = true, .hosts = {"db1.whale.test.", "elsewhere"}});
+  EXPECT_EQ(source->Faults().size(), 1U);
+  Write(MakeTestTls({.names = "DNS:db1.whale.test", .purposes = "clientAuth"}));
+  EXPECT_EQ(WhyRefused(absl::Minutes(1)), "");
+}
+
+TEST_F(TlsSourceTest, OwnCaMayLeaveTheBundleBeforeTheCertificateIsReplaced) {
+  Write({first_.ca + second_.ca, first_.certificate, first_.key});
+  const auto source = *TlsSource::Open(files_);
+  Write({second_.ca, first_.certificate, first_.key});
+  EXPECT_EQ(source->Current(now_ + absl::Minutes(1))->pem.ca, second_.ca);
 }
 
 TEST_F(TlsSourceTest, ExpiryIsOfTheCaThatSigned) {

@@ -68,6 +68,7 @@ absl::Status RunGateway(const gateway::GatewayOptions& options,
           {.ca = options.cluster.tls_ca_file,
            .certificate = options.cluster.tls_certificate_file,
            .key = options.cluster.tls_key_file}));
+  if (options.tls) certificates->ServesAt({});
   const TokenWatch tokens(options.token_source);
   gateway::GatewayOptions with_version = options;
   with_version.version = Version();

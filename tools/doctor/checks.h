@@ -34,6 +34,7 @@ struct DoctorFlags {
   absl::Duration timeout = absl::Seconds(5);
   std::string fabric = "auto";
   std::string verbs;
+  std::string fabric_advertise;
   SecurityFlags security;
   uint64_t pool_bytes = 512ull << 20;
   uint32_t replicas = 3;

@@ -113,12 +113,15 @@ void RegisterDoctor(Program& program) {
       "use");
   options.AddString("verbs", &flags->doctor.verbs,
                     "settings as for whale serve: device=..,gid-index=..");
+  options.AddString(
+      "fabric-advertise", &flags->doctor.fabric_advertise,
+      "as for whale serve; that server's certificate must have this name");
   options.AddFlag("json", &flags->json, "print JSON");
   options.UnneededIf({"timeout", "Security"}, "it is for --cluster",
                      [flags] { return flags->doctor.cluster.empty(); });
   options.InheritFrom(
       "serve", {"pool-bytes", "workers", "domain", "dir", "fabric", "verbs",
-                "tls-ca", "tls-cert", "tls-key"});
+                "fabric-advertise", "tls-ca", "tls-cert", "tls-key"});
   command.run = [flags, &options] {
     return RunDoctor(options, flags->workers, flags->doctor, flags->json);
   };
