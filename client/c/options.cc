@@ -22,6 +22,7 @@ constexpr TextOption kTextOptions[] = {
     {"tls-cert", &ClientOptions::tls_certificate_file},
     {"tls-key", &ClientOptions::tls_key_file},
     {"token", &ClientOptions::token},
+    {"token-file", &ClientOptions::token_file},
     {"verbs", &ClientOptions::verbs},
 };
 
@@ -75,8 +76,8 @@ absl::Status Set(const std::string& name, const std::string& value,
     return absl::InvalidArgumentError(absl::StrCat(
         "there is no option \"", ShownName(name),
         "\"; options are allow-plaintext, buffer-bytes, cluster, fabric, "
-        "primary-reads, shared, timeout, tls-ca, tls-cert, tls-key, token and "
-        "verbs"));
+        "primary-reads, shared, timeout, tls-ca, tls-cert, tls-key, token, "
+        "token-file and verbs"));
   }
   return absl::OkStatus();
 }

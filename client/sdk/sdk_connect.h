@@ -19,7 +19,7 @@ namespace whale::client {
 // Returns the addresses in `lists`, whose elements may have several each.
 std::vector<std::string> SplitAtCommas(const std::vector<std::string>& lists);
 
-// The certificates and the token in `options`.
+// The certificates and the token in `options`, but not its token file.
 control::ClientSecurity SecurityOf(const ClientOptions& options);
 
 struct Connected {

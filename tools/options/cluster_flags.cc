@@ -1,6 +1,8 @@
 #include "tools/options/cluster_flags.h"
 
 #include <algorithm>
+#include <filesystem>
+#include <system_error>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
@@ -75,7 +77,13 @@ absl::StatusOr<ClientOptions> ClientOptionsOf(const ClusterFlags& flags) {
   options.tls_ca_file = security.tls.ca;
   options.tls_certificate_file = security.tls.certificate;
   options.tls_key_file = security.tls.key;
-  options.token = security.token;
+  // A pipe has been read, and cannot be read again.
+  std::error_code ignored;
+  if (std::filesystem::is_regular_file(flags.security.token_file, ignored)) {
+    options.token_file = flags.security.token_file;
+  } else {
+    options.token = security.token;
+  }
   options.allow_plaintext = security.allow_plaintext;
   return options;
 }

@@ -43,7 +43,7 @@ SampleLinks::SampleLinks(const ClientOptions& options,
                          client::Connected cluster, absl::Duration interval)
     : timeout_(options.timeout),
       interval_(interval),
-      coordinator_(options.coordinators, client::SecurityOf(options)),
+      coordinator_(options.coordinators, cluster.security),
       cluster_(std::move(cluster)) {}
 
 TopFrame SampleLinks::NextFrame() {

@@ -28,10 +28,10 @@ namespace {
 // ends each field.
 auto TextSettings(Settings& settings) {
   ClientOptions& client = settings.client;
-  return std::array{&settings.volume.name, &settings.pool_path,
-                    &client.fabric,        &client.verbs,
-                    &client.tls_ca_file,   &client.tls_certificate_file,
-                    &client.tls_key_file,  &client.token};
+  return std::array{
+      &settings.volume.name, &settings.pool_path, &client.fabric,
+      &client.verbs,         &client.tls_ca_file, &client.tls_certificate_file,
+      &client.tls_key_file,  &client.token,       &client.token_file};
 }
 constexpr size_t kOtherSettings = 6;
 
@@ -77,7 +77,7 @@ absl::StatusOr<std::unique_ptr<Handover>> Handover::Create(Settings settings) {
   // The program may change its directory.
   for (std::string* path :
        {&settings.client.tls_ca_file, &settings.client.tls_certificate_file,
-        &settings.client.tls_key_file}) {
+        &settings.client.tls_key_file, &settings.client.token_file}) {
     std::error_code error;
     if (!path->empty()) *path = std::filesystem::absolute(*path, error);
   }

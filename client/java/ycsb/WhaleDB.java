@@ -2,11 +2,6 @@ package whale.ycsb;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import java.io.FileNotFoundException;
-import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
-import java.nio.file.Paths;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -136,9 +131,7 @@ public final class WhaleDB extends DB {
     try {
       for (String name : properties.stringPropertyNames()) {
         String value = properties.getProperty(name);
-        if (name.equals(PREFIX + "token-file")) {
-          options.token(readToken(Paths.get(value)));
-        } else if (name.equals(PREFIX + "clients")) {
+        if (name.equals(PREFIX + "clients")) {
           count = clientCountOf(value.trim());
         } else if (name.startsWith(PREFIX)) {
           options.set(name.substring(PREFIX.length()), value);
@@ -148,25 +141,10 @@ public final class WhaleDB extends DB {
         CLIENTS.add(Client.connect(options));
         RECORDS.add(new Records(CLIENTS.get(i), RETRY_TIME));
       }
-    } catch (IOException failure) {
-      connectFailure = "cannot read whale.token-file: " + failure;
     } catch (WhaleException | IllegalArgumentException | UnsatisfiedLinkError failure) {
       connectFailure = failure.getMessage()
           .replace("allow plaintext", "allow plaintext (-p whale.allow-plaintext=true)");
     }
-  }
-
-  /** The value may be the token itself, so an error shows only the directory that exists. */
-  private static String readToken(Path file) throws IOException {
-    if (Files.exists(file)) {
-      return new String(Files.readAllBytes(file), UTF_8).trim();
-    }
-    Path directory = file.toAbsolutePath();
-    while (!Files.exists(directory)) {
-      directory = directory.getParent();
-    }
-    throw new FileNotFoundException(
-        directory.resolve("***") + "; give the path of a file, not its contents");
   }
 
   private static int clientCountOf(String text) {

@@ -180,14 +180,15 @@ def options_of(cluster: Union[str, Sequence[str]], timeout: Time,
                tls_cert: Optional[str], tls_key: Optional[str],
                allow_plaintext: bool, fabric: str,
                buffer_bytes: Optional[int],
-               primary_reads: bool = False) -> Dict[str, str]:
+               primary_reads: bool = False,
+               token_file: Optional[str] = None) -> Dict[str, str]:
     options = {
         "cluster": cluster if isinstance(cluster, str) else ",".join(cluster),
         "timeout": f"{to_ms(timeout)}ms",
         "allow-plaintext": "true" if allow_plaintext else "false",
         "fabric": fabric,
     }
-    for name, value in (("token", token), ("tls-ca", tls_ca),
+    for name, value in (("token", token), ("token-file", token_file), ("tls-ca", tls_ca),
                         ("tls-cert", tls_cert), ("tls-key", tls_key),
                         ("buffer-bytes", buffer_bytes)):
         if value is not None:

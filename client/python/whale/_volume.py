@@ -64,9 +64,9 @@ def _options(cluster: Cluster, *, timeout: Any = 5.0,
              token: Optional[str] = None, tls_ca: Optional[str] = None,
              tls_cert: Optional[str] = None, tls_key: Optional[str] = None,
              allow_plaintext: bool = False, fabric: str = "auto",
-             buffer_bytes: Optional[int] = None) -> Any:
+             buffer_bytes: Optional[int] = None, token_file: Optional[str] = None) -> Any:
     options = options_of(cluster, timeout, token, tls_ca, tls_cert, tls_key,
-                         allow_plaintext, fabric, buffer_bytes)
+                         allow_plaintext, fabric, buffer_bytes, token_file=token_file)
     words = [word.encode() for pair in options.items() for word in pair]
     return (c_char_p * (len(words) + 1))(*words, None)
 

@@ -29,6 +29,11 @@ public final class ClientOptions {
     return set("token", token);
   }
 
+  /** Takes the token from a file instead. The client follows changes of that file. */
+  public ClientOptions tokenFile(Path file) {
+    return set("token-file", file.toString());
+  }
+
   /** Turns TLS on, with PEM files: the cluster's CA, and this client's certificate and key. */
   public ClientOptions tls(Path ca, Path certificate, Path key) {
     return set("tls-ca", ca.toString())
