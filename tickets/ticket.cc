@@ -6,6 +6,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "common/check.h"
 
 namespace whale::tickets {
 namespace {
@@ -77,9 +78,13 @@ std::string WhyNoKey(const KeyRing& keys, uint32_t number) {
 
 }  // namespace
 
-Pass MakePass(const Key& key, wire::Role role, uint64_t holder) {
+Pass MakePass(const Key& key, wire::Role role, uint64_t holder,
+              uint32_t generation) {
+  WHALE_CHECK(generation <= wire::kMaxTokenGeneration);
   Pass pass;
   pass.ticket = {.key = key.number, .role = role, .holder = holder};
+  std::memcpy(pass.ticket.generation, &generation,
+              sizeof(pass.ticket.generation));
   pass.secret = SecretOf(key, pass.ticket);
   return pass;
 }

@@ -33,7 +33,9 @@ struct Pass {
   Secret secret{};
 };
 
-Pass MakePass(const Key& key, wire::Role role, uint64_t holder);
+// REQUIRES: `generation` is at most wire::kMaxTokenGeneration.
+Pass MakePass(const Key& key, wire::Role role, uint64_t holder,
+              uint32_t generation = 0);
 
 // Puts ticket and proof into a hello that is complete otherwise.
 void Prove(const Pass& pass, wire::Hello* hello);

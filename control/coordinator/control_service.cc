@@ -230,19 +230,26 @@ grpc::ServerUnaryReactor* ControlService::ShowToken(
   return reactor;
 }
 
-void ControlService::AddAccess(proto::ClusterStatus* status) const {
-  refused_.AddTo(status);
+std::set<uint32_t> ControlService::ServersWithRemovedTokens() const {
   std::set<uint32_t> servers;
   for (const auto& [process, stream] : streams_->All()) {
     if (!stream->HasValidToken()) servers.insert(process.first.value());
   }
+  return servers;
+}
+
+void ControlService::AddAccess(proto::ClusterStatus* status) const {
+  refused_.AddTo(status);
+  const std::set<uint32_t> servers = ServersWithRemovedTokens();
   if (servers.empty()) return;
   status->mutable_removed_token_servers()->Add(servers.begin(), servers.end());
   status->add_warnings(absl::StrCat(
       "the token of server", servers.size() == 1 ? " " : "s ",
       absl::StrJoin(servers, ", "),
-      " was removed from --tokens, and the next ticket key cuts off whoever "
-      "uses it; put a listed token into --token-file, or list this one again"));
+      " was removed from --tokens. While it is in use, no ticket ends, so all "
+      "revocations wait; put a listed token into --token-file, or list this "
+      "one "
+      "again. To cut off a stolen host, run `whale admin rotate-key`"));
 }
 
 void ControlService::Send(const SendDirective& directive) {

@@ -36,6 +36,15 @@ bool IsOfRunningServer(const proto::ServerReport& report,
   });
 }
 
+uint64_t DigestOf(std::string_view text) {
+  std::array<uint8_t, SHA256_DIGEST_LENGTH> hash{};
+  SHA256(reinterpret_cast<const uint8_t*>(text.data()), text.size(),
+         hash.data());
+  uint64_t digest = 0;
+  std::memcpy(&digest, hash.data(), sizeof(digest));
+  return digest;
+}
+
 }  // namespace
 
 uint64_t TokensDigest(TokenSource* source) {
@@ -46,12 +55,23 @@ uint64_t TokensDigest(TokenSource* source) {
       absl::StrAppend(&text, std::string(RoleName(role)), " ", token, "\n");
     }
   }
-  std::array<uint8_t, SHA256_DIGEST_LENGTH> hash{};
-  SHA256(reinterpret_cast<const uint8_t*>(text.data()), text.size(),
-         hash.data());
-  uint64_t digest = 0;
-  std::memcpy(&digest, hash.data(), sizeof(digest));
-  return digest;
+  return DigestOf(text);
+}
+
+uint64_t TokenFingerprint(std::string_view token) {
+  return std::max(DigestOf(token), kNoToken + 1);
+}
+
+AcceptedTokens AcceptedTokensOf(TokenSource* source) {
+  if (source == nullptr) {
+    return {.roles = {{kNoToken, static_cast<uint32_t>(Role::kAdmin)}}};
+  }
+  AcceptedTokens accepted;
+  const auto tokens = source->Current();
+  for (const auto& [token, role] : tokens->list) {
+    accepted.roles[TokenFingerprint(token)] = static_cast<uint32_t>(role);
+  }
+  return accepted;
 }
 
 void JudgeTokenAgreement(proto::ClusterStatus* status) {

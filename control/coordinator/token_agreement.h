@@ -9,7 +9,9 @@
 #define WHALE_CONTROL_COORDINATOR_TOKEN_AGREEMENT_H_
 
 #include <cstdint>
+#include <string_view>
 
+#include "control/core/view/known_tokens.h"
 #include "control/rpc/token_source.h"
 #include "proto/control.pb.h"
 
@@ -19,6 +21,12 @@ namespace whale::control {
 // Releases compare it with each other, so it never changes. `source` is null
 // for a coordinator without tokens.
 uint64_t TokensDigest(TokenSource* source);
+
+// Identifies a token in the store, so it never changes. Never kNoToken.
+uint64_t TokenFingerprint(std::string_view token);
+
+// The current list, as the core needs it. `source` is as above.
+AcceptedTokens AcceptedTokensOf(TokenSource* source);
 
 // Warns if a running server sees a difference. Removes all digests, because a
 // reader of the status could test guessed tokens against them.

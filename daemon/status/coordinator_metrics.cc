@@ -85,7 +85,7 @@ void AddSurroundings(const proto::ClusterStatus& status,
          "reserve",
          status.store_is_nearly_full());
   AddOne(families, "coordinator_removed_token_servers",
-         "Servers that the next ticket key cuts off, because their token was "
+         "Servers that delay every revocation, because their own token was "
          "removed",
          status.removed_token_servers_size());
 }

@@ -206,7 +206,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Servers use a token that was removed
-          description: The next ticket key cuts them off. `whale status` names them.
+          description: No revocation takes effect meanwhile. `whale status` names them.
       - alert: WhaleLogDropsLines
         expr: sum by (instance) (increase(whale_log_dropped_lines_total[10m])) > 0
         labels: {severity: warning}

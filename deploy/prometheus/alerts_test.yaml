@@ -375,7 +375,7 @@ tests:
           - exp_labels: {severity: critical}
             exp_annotations:
               summary: Servers use a token that was removed
-              description: The next ticket key cuts them off. `whale status` names them.
+              description: No revocation takes effect meanwhile. `whale status` names them.
       - eval_time: 8m
         alertname: WhaleLogDropsLines
         exp_alerts:

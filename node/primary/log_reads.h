@@ -1,6 +1,6 @@
 // Lets clients read the shard's log at the primary (docs/internals/protocol.md,
-// section 18): what is committed, as far back as the run goes. Conditions are
-// those for reads of keys.
+// section 18): what is committed, as far back as the run goes and the
+// client's token permits. Conditions are those for reads of keys.
 //
 // The server looks at the records only for reads with a filter, and for clients
 // that do not know typed values.
@@ -11,6 +11,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -31,15 +32,18 @@ struct LogRead {
   uint64_t wait_ms = 0;
   std::string filter = {};        // empty: all records
   logstore::LogGap skipped = {};  // while it has waited
+  uint32_t token_generation = 0;  // of the client
 };
 
-inline LogRead LogReadOf(const ClientRequest& request) {
+inline LogRead LogReadOf(const ClientRequest& request,
+                         uint32_t token_generation) {
   return {.connection = request.connection,
           .tag = request.header.tag,
           .from = Lsn(request.header.argument),
           .buffer = request.buffer,
           .wait_ms = std::min(request.header.lifetime_ms, wire::kMaxLogWaitMs),
-          .filter = std::string(request.key)};
+          .filter = std::string(request.key),
+          .token_generation = token_generation};
 }
 
 class LogReads {
@@ -65,6 +69,8 @@ class LogReads {
 
   // Returns true if nothing is committed that the reader should hear of.
   bool MayWait(LogRead* read);
+  // Returns nullopt until the coordinator has sent the floor of that token.
+  std::optional<Lsn> FloorFor(const LogRead& read) const;
   void ServeWaiting();
   void ServeNow(const LogRead& read);
   void Answer(const LogRead& read);

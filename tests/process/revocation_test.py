@@ -130,7 +130,7 @@ class SharedStore(TestCase):
         self.assertIn(b"needs the role", error)
         self.assertNotIn(b"stands by", error)
 
-    def test_two_new_keys_end_the_open_connections_of_a_revoked_token(self) -> None:
+    def test_open_connections_of_a_revoked_token_end(self) -> None:
         cluster = self.cluster
         # A request without a ticket waits for this time. So the others need retries.
         cluster.start_gateway(GATEWAY_PORT, "--timeout", "3s")
@@ -142,9 +142,6 @@ class SharedStore(TestCase):
 
         self.write("first", without("read-write"))
         wait_for("the revocation", lambda: "tokens reloaded" in cluster.log(COORDINATOR))
-        wait_for("a read with the earlier ticket", lambda: ask(revoked, "GET", "key") == "old")
-        for _ in range(2):
-            cluster.tool("admin", "rotate-key")
         wait_for("the refusal", lambda: "token is not known" in ask(revoked, "GET", "key"))
         self.assertNotEqual(ask(revoked, "SET", "key", "new"), "OK")
         wait_for("the other token's read", lambda: ask(kept, "GET", "key") == "old")

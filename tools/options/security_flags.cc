@@ -77,8 +77,8 @@ void AddKeyLifeFlag(Options* options, absl::Duration* life) {
   const Options::Section section(options, "Security");
   options->AddDuration(
       "key-life", life,
-      "time after which the key for clients' tickets is replaced; a revoked "
-      "token stays valid for up to twice this time");
+      "time after which the key for clients' tickets is replaced; a stolen "
+      "ticket stays valid for up to twice this time");
 }
 
 void AddSocketGroupFlag(Options* options, std::string* group) {

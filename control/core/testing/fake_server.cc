@@ -88,6 +88,8 @@ bool FakeServer::Obey(const proto::Directive& directive) {
   const uint32_t key = tickets::KeyRing(directive.ticket_keys()).newest();
   bool changed = fresh || key != base.ticket_key();
   base.set_ticket_key(key);
+  changed |= directive.token_generation() != base.token_generation();
+  base.set_token_generation(directive.token_generation());
   if (dials) *base.mutable_reached() = directive.peers();
   for (const proto::ShardDirective& shard : directive.shards()) {
     changed |= ObeyShard(shard);
