@@ -62,8 +62,10 @@ bool HasName(X509* x509, const std::string& host) {
   constexpr int kNoAddress = -2;
   const int has_address = X509_check_ip_asc(x509, host.c_str(), 0);
   if (has_address != kNoAddress) return has_address == 1;
-  const std::string name(absl::StripSuffix(host, "."));
-  return X509_check_host(x509, name.data(), name.size(), 0, nullptr) == 1;
+  const auto has = [x509](absl::string_view name) {
+    return X509_check_host(x509, name.data(), name.size(), 0, nullptr) == 1;
+  };
+  return has(host) || has(absl::StripSuffix(host, "."));
 }
 
 }  // namespace

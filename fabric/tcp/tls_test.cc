@@ -1,6 +1,10 @@
 // Which certificates open a connection, and what the refused are told.
+#include "fabric/tcp/tls.h"
+
 #include <sys/socket.h>
 
+#include <array>
+#include <functional>
 #include <iterator>
 #include <memory>
 #include <string>
@@ -81,6 +85,32 @@ TEST(TcpTls, ServerOfAnotherAuthorityIsRefused) {
 TEST(TcpTls, ServerWithACertificateForAnotherHostIsRefused) {
   const TcpTls tls = MakeTestTls({.names = "DNS:localhost,IP:127.0.0.2"});
   EXPECT_THAT(TryToConnect(tls, tls), HasSubstr("name in the certificate"));
+}
+
+// Needs no name server. Returns why the client has refused, or nothing.
+std::string TryName(const std::string& host, const std::string& names) {
+  const auto context = *TlsContext::Create(MakeTestTls({.names = names}));
+  std::array<int, 2> ends{};
+  EXPECT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()),
+            0);
+  const std::function<size_t(size_t)> no_limit;
+  const auto client =
+      context->Connect(FileDescriptor(ends[0]), host, &no_limit);
+  const auto server = context->Accept(FileDescriptor(ends[1]), &no_limit);
+  std::array<std::byte, 1> byte{};
+  const iovec piece{byte.data(), byte.size()};
+  for (Moved sent; sent.bytes == 0 && !sent.is_over; server->Receive(byte)) {
+    sent = client->Send({&piece, 1});
+  }
+  return client->why_over();
+}
+
+TEST(TcpTls, HostWithAFinalDotFitsBothSpellings) {
+  EXPECT_EQ(TryName("db.whale.test.", "DNS:db.whale.test."), "");
+  EXPECT_EQ(TryName("db.whale.test.", "DNS:db.whale.test"), "");
+  EXPECT_EQ(TryName("db.whale.test.", "DNS:*.whale.test"), "");
+  EXPECT_THAT(TryName("db.whale.test.", "DNS:other.whale.test"),
+              HasSubstr("name in the certificate"));
 }
 
 // Each end trusts the other's authority. Only one end has the given
