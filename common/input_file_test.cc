@@ -105,8 +105,8 @@ TEST(SecretPathTest, MistypedPathIsShownIfItEndsInAnExtension) {
                                          path + ": No such file or directory");
   }
   for (const char* secret :
-       {"/k8Qw/2Zr7+Lw0=", "/etc/k8Qw", "k8Qw.horse", "k8Qw.eyJz.SflKxwRJSMeKKF",
-        "user:k8Qw@host.txt", "k8Qw\nkey.pem"}) {
+       {"/k8Qw/2Zr7+Lw0=", "/etc/k8Qw", "k8Qw.horse",
+        "k8Qw.eyJz.SflKxwRJSMeKKF", "user:k8Qw@host.txt", "k8Qw\nkey.pem"}) {
     EXPECT_THAT(WhyNoSecretFile(secret), testing::Not(HasSubstr("k8Qw")));
   }
 }
