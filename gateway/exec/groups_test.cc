@@ -287,7 +287,7 @@ TEST_F(GroupsTest, ScriptMayDeclareAKeyThatItNeverUses) {
     const std::string count =
         Encode({"eval", "return redis.call('incr', KEYS[1] .. KEYS[2])", "2",
                 "", "n"});
-    Send(count + count + "multi\n" + count + count + "exec\n");
+    Send(absl::StrCat(count, count, "multi\n", count, count, "exec\n"));
     EXPECT_EQ(Receive(),
               ":1\r\n:2\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:3\r\n:4\r\n");
     EXPECT_EQ(Do({"eval", "return #KEYS[1]", "1", std::string(5000, 'k')}),

@@ -161,9 +161,9 @@ TEST_F(RunsTest, CommandsOnAKeyThatNeverRestsRunAloneAfterEightLosses) {
 }
 
 TEST_F(RunsTest, RunsThatWaitForACommonKeyShareABatch) {
-  std::vector<std::string> pipelines;
-  for (int i = 0; i < 10; ++i)
-    pipelines.push_back(absl::StrCat("incr own", i, "\nincr n\n"));
+  std::vector<std::string> pipelines(10);
+  for (size_t i = 0; i < pipelines.size(); ++i)
+    pipelines[i] = absl::StrCat("incr own", i, "\nincr n\n");
   EXPECT_THAT(Together(pipelines), EndsWith(":1\r\n:10\r\n"));
   EXPECT_LE(store_.batches, 2);
   EXPECT_EQ(store_.values["n"].value, "10");

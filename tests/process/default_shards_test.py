@@ -153,7 +153,8 @@ class ExistingClusterTest(PlacementTest):
             running += len(servers)
             wait_for("the servers", lambda: running == cluster.tool(
                 "status", code=None).stdout.count(b" alive "))
-        self.assertIn(b"server 3 has a new pool", cluster.tool("admin", "recover", code=None).stdout)
+        self.assertIn(b"server 3 has a new pool",
+                      cluster.tool("admin", "recover", code=None).stdout)
         cluster.tool("admin", "recover", "--confirm", "--accept-loss")
         cluster.wait_until_served_by(*SERVERS)
         self.assert_is_as_before(cluster)

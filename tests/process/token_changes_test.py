@@ -10,7 +10,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.case import WHALE, TestCase  # noqa: E402
-from support.cluster import COORDINATOR, DEADLINE_SECONDS, SERVERS, import_sdk, wait_for  # noqa: E402
+from support.cluster import (COORDINATOR, DEADLINE_SECONDS, SERVERS, import_sdk,  # noqa: E402
+                             wait_for)
 
 whale = import_sdk(WHALE)
 
@@ -88,7 +89,8 @@ class TokenChangesTest(TestCase):
         self.write("application", token("new"))
         revoked.put("key", "revoked")
         self.list_tokens(old=None)
-        wait_for("the new list", lambda: self.cluster.log(COORDINATOR).count("tokens reloaded") == 2)
+        wait_for("the new list",
+                 lambda: self.cluster.log(COORDINATOR).count("tokens reloaded") == 2)
         self.cluster.kill(COORDINATOR)
         self.cluster.start(COORDINATOR)
         self.await_refusal(revoked)

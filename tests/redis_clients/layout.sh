@@ -24,6 +24,7 @@ start_gateway() { # NUMBER
 
 start_layout() {
   local number
+  # shellcheck disable=SC2119  # the defaults are the subject
   start_coordinator
   for number in 1 2 3; do
     start_server $number --domain disk --pool-bytes 256MiB --fabric tcp \

@@ -21,7 +21,7 @@ constexpr int64_t kLengthNs = 40 * kMs;
 
 class VouchersTest : public CoreTest {
  protected:
-  void Start(CoreOptions options = {.kernel = kKernel}) {
+  void Start(const CoreOptions& options = {.kernel = kKernel}) {
     StartCore(options);
     for (const uint32_t id : {1, 2, 3})
       fabric_.server(id).hello.features |= wire::kGivesVouchers;
