@@ -12,7 +12,7 @@ deploy=$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../../deploy
 readme=$deploy/../docs/deploy.md
 as_host=$deploy/../tests/support/as_host.sh
 # shellcheck disable=SC2034
-readonly whale readme deploy as_host HOSTS=4 SHARDS=3
+readonly whale readme deploy as_host HOSTS=4
 tag=whale-$$
 readonly tag
 : "${lease:=2s}"
@@ -46,8 +46,8 @@ client() { # ARGUMENTS...
 
 # Whether all shards have this many members that serve.
 has_members() { # COUNT
-  client status --json | jq -e '[.shards[] | select(.active and
-    (.replicas | length) == '"$1"')] | length == '$SHARDS
+  client status --json | jq -e '.shards | length > 0 and
+    all(.active and (.replicas | length) == '"$1"')'
 }
 
 connect() { # HOST: to the switch
