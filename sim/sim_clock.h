@@ -65,6 +65,12 @@ class SimClock final : public Clock {
   bool read_before_pause() const { return read_before_ns_.has_value(); }
   void ForgetReading() { read_before_ns_.reset(); }
 
+  // All clocks of the machine gain so much at once.
+  void Jump(int64_t by_ns) {
+    offset_ns_ += by_ns;
+    missed_ns_ -= by_ns;
+  }
+
   // The clock misses the time between the two calls.
   void Stop() { stopped_at_ns_ = stopped_at_ns_.value_or(world_->now_ns()); }
   void Continue() {

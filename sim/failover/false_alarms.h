@@ -1,5 +1,6 @@
 // Healthy servers are excluded at random moments, while a client with an old
-// map still reads from them. Peer leases must make that safe.
+// map still reads from them. Peer leases must make that safe, even if the
+// coordinator's clock jumps while it waits for their end.
 //
 // Thread-safety: none. Ownership: cluster and workload outlive it.
 #ifndef WHALE_SIM_FAILOVER_FALSE_ALARMS_H_
@@ -34,6 +35,7 @@ class FalseAlarms {
   void After(int64_t delay_ns, std::function<void()> action);
   void Plan();
   void Exclude(uint32_t server);
+  void JumpOnceExcluded(uint32_t server, int64_t until_ns);
   void SwitchPolicy();
 
   Cluster* const cluster_;

@@ -1,5 +1,5 @@
 // Reads of the default policy in whole clusters: what they cost, and that one
-// stopped clock makes none of them stale.
+// wrong clock makes none of them stale.
 #include <gtest/gtest.h>
 
 #include <cstdint>
@@ -111,6 +111,30 @@ TEST_F(VouchersTest, MembersOnOneKernelDistrustItIfTheCoordinatorIsElsewhere) {
       [](proto::ServerReport* report) { report->set_kernel(1); });
   Run(2 * kSecond);
   EXPECT_FALSE(IsFooled({.readers_host = 1, .of_reader = true}));
+}
+
+TEST_F(VouchersTest, JumpOfTheCoordinatorsMachineFoolsNoReader) {
+  for (const uint32_t server : {1, 3}) {
+    // The coordinator shares its machine with one of the survivors.
+    for (const uint32_t neighbor : {2U, 4 - server}) {
+      Start(Usual());
+      ReadProbe probe(cluster_.get(), server);
+      Run(kSecond);
+      probe.FreezeMap();
+      Cut(server, {kCoordinatorNode});
+      AwaitExclusion(server);
+      ASSERT_FALSE(IsMember(server));
+      const uint64_t written = probe.written;
+      const uint64_t reads = probe.reads;
+      cluster_->coordinator().clock().Jump(60 * kMillisecond);
+      ServerOf(neighbor).clock().Jump(60 * kMillisecond);
+      Run(60 * kMillisecond);
+      EXPECT_GT(probe.reads, reads + 10) << "its voucher was to be valid";
+      Run(kSecond);
+      EXPECT_GT(probe.written, written + 100);
+      EXPECT_EQ(probe.stale_reads, 0U) << server << neighbor;
+    }
+  }
 }
 
 TEST_F(VouchersTest, ClientsShareTheirRenewals) {
