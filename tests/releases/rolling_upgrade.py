@@ -8,7 +8,7 @@ Clients of both releases count in their own keys all the time, through a
 gateway of their release. No acknowledged count may be lost or doubled. Busy
 readers at the other release's gateway must never get an older count. At each
 step, the commands of both releases must work, and their gateways change the
-same hashes and sets. tests/full.sh builds OLD_WHALE.
+same hashes and sets. No TTL may end early. tests/full.sh builds OLD_WHALE.
 
 WHALE_TEST_FABRIC names the fabrics, by default shm and tcp. tests/verbs/on_mock.sh sets it.
 The last fabric runs a second time with `--failover lease`.
@@ -20,6 +20,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
@@ -180,6 +181,33 @@ class Collections:
             expect_equal("SISMEMBER", client.sismember(f"set{length}", value), True)
 
 
+class Lifetimes:
+    """Keys with TTLs, which the gateways of both releases write and read."""
+
+    LONG_SECONDS = 86_400
+
+    def __init__(self, clients: list[Any]) -> None:
+        self.clients = clients
+        self.began = time.monotonic()
+        clients[0].set("lasting", 1, ex=self.LONG_SECONDS)
+        self.expired: list[str] = []
+
+    def use(self) -> None:
+        for client in self.clients:
+            used = self.LONG_SECONDS - client.pttl("lasting") / 1000
+            # The clock of 0.20.0 may be 3 % fast, and a gateway only estimates it.
+            if used > (time.monotonic() - self.began) * 1.03 + 1:
+                raise AssertionError(f"a key has lost {used} s of its TTL too early")
+            expect_equal("expired keys", [key for key in self.expired if client.get(key)], [])
+            self.expired.append(self.expire_key(client))
+
+    def expire_key(self, client: Any) -> str:
+        key = f"expired{len(self.expired)}"
+        client.set(key, 1, px=50)
+        wait_for(f"the end of {key}", lambda: client.get(key) is None)
+        return key
+
+
 def newest_version(whale: str) -> int:
     said = run(whale, "--version").stdout.decode()
     return int(re.findall(r"speaks versions? (?:\d+ to )?(\d+)", said)[0])
@@ -261,6 +289,7 @@ def upgrade(old: str, new: str, fabric: str, failover: str, work: Path, port: in
         for reader in readers:
             reader.start()
         collections = Collections((port + 1, port + 2))
+        lifetimes = Lifetimes(collections.clients)
         for step, (member, whale) in enumerate(steps):
             if step == raise_at:
                 cluster.tool("admin", "raise-version", whale=new)
@@ -275,6 +304,7 @@ def upgrade(old: str, new: str, fabric: str, failover: str, work: Path, port: in
             use_commands(cluster, old, f"old{step}")
             use_commands(cluster, new, f"new{step}")
             collections.use()
+            lifetimes.use()
             print(f"{fabric}, {failover} failover: member {member} runs {whale}", flush=True)
         expect_disks_per_write(cluster, new, 2)
         stop_readers(readers)
