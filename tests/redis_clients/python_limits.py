@@ -1,9 +1,12 @@
 #!/usr/bin/python3
-"""The fixed windows of the rate limiter `limits`: python_limits.py ADDRESS."""
+"""The fixed windows of the rate limiter `limits`: python_limits.py ADDRESS LENIENT_ADDRESS.
+
+The second gateway has --cross-group allow."""
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import limits
+import redis
 from limits import strategies
 
 
@@ -20,5 +23,12 @@ def check(limiter: strategies.RateLimiter, name: str) -> None:
 storage = limits.storage.storage_from_string(f"redis://{sys.argv[1]}")
 check(strategies.FixedWindowRateLimiter(storage), "fixed")
 check(strategies.FixedWindowElasticExpiryRateLimiter(storage), "elastic")
-assert storage.reset() == 2
-assert storage.reset() == 0
+# Its script calls KEYS, so it cannot be atomic.
+try:
+    storage.reset()
+    raise AssertionError("a script has listed keys")
+except redis.ResponseError as error:
+    assert str(error).startswith("CROSSSLOT"), error
+lenient = limits.storage.storage_from_string(f"redis://{sys.argv[2]}")
+assert lenient.reset() == 2
+assert lenient.reset() == 0

@@ -8,7 +8,7 @@ import redis
 
 LEASE_SECONDS = 5
 NAMES = ("invoice:17", "invoice:18")
-# As Redisson does it. The two names are of different groups.
+# As Redisson does it.
 RENEW_ALL = "for _, name in ipairs(KEYS) do redis.call('expire', name, ARGV[1]) end"
 
 holder, rival, _ = (redis.Redis.from_url(f"redis://{address}")

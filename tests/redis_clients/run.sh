@@ -40,7 +40,9 @@ run_express() { node_program express; }
 run_node_limits() { node_program node_limits; }
 run_node_locks() { node_program node_locks; }
 run_python_locks() { /usr/bin/python3 "$here/python_locks.py"; }
-run_python_limits() { /usr/bin/python3 "$here/python_limits.py" "127.0.0.1:$redis"; }
+run_python_limits() {
+  /usr/bin/python3 "$here/python_limits.py" "127.0.0.1:$redis" "127.0.0.1:$((redis + 3))"
+}
 run_docker_registry() { /usr/bin/python3 "$here/docker_registry.py" "$redis" $((port + 50)); }
 run_hiredis() {
   cc -Wall -o "$work/hiredis" "$here/hiredis.c" -lhiredis
@@ -52,6 +54,8 @@ run_php_sessions() {
 run_django_cache() { /usr/bin/python3 "$here/django_cache.py" "127.0.0.1:$redis"; }
 
 start_layout
+start gateway-4 "$whale" redis --cluster "127.0.0.1:$port" --port $((redis + 3)) --cross-group allow
+await gateway 4 ping
 
 failed=0
 for client in "$@"; do
