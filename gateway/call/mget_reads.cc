@@ -1,5 +1,6 @@
 #include "gateway/call/mget_reads.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/check.h"
@@ -7,15 +8,24 @@
 
 namespace whale::gateway {
 
-void MGetReads::Read(Call& call) {
+MGetReads& MGetReads::Of(Call& call) {
   std::shared_ptr<MGetReads>& reads = call.kept_mget();
   if (reads == nullptr) reads = std::make_shared<MGetReads>(&call);
-  reads->Start();
+  return *reads;
 }
 
-void MGetReads::Start() {
+void MGetReads::Read(Call& call) { Of(call).Start(/*fallback=*/nullptr); }
+
+void MGetReads::ReadAtomically(Call& call, void (*fallback)(Call&)) {
+  WHALE_DCHECK(call.owner().keyspace().placement().shards == 1);
+  Of(call).Start(fallback);
+}
+
+void MGetReads::Start(void (*fallback)(Call&)) {
   WHALE_CHECK(in_flight_ == 0 && call_.size() > 1);
   call_.KeepArguments();
+  fallback_ = fallback;
+  common_ = {.watermark = UINT64_MAX};
   is_deferred_ = false;
   slots_.assign(call_.size() - 1, Slot());
   asked_ = 0;
@@ -50,7 +60,19 @@ inline void MGetReads::Arrive() {
   if (in_flight_ == 0) Finish();
 }
 
+inline void MGetReads::NotePlace(ReadPlace place) {
+  common_ = {std::max(common_.version, place.version),
+             std::min(common_.watermark, place.watermark)};
+}
+
+// After a split, the replies may be from different logs.
+bool MGetReads::IsOfOneMoment() const {
+  return common_.version < common_.watermark &&
+         call_.owner().keyspace().placement().shards == 1;
+}
+
 void MGetReads::OnValue(uint32_t index, const client::ValueView& found) {
+  NotePlace({found.version, found.watermark});
   Slot& slot = slots_[index];
   slot.is_hit = true;
   if (found.typed) return Arrive();
@@ -69,12 +91,20 @@ void MGetReads::OnValue(uint32_t index, const client::ValueView& found) {
   Arrive();
 }
 
+void MGetReads::OnAbsent(uint32_t /*index*/, const absl::Status& /*not_found*/,
+                         uint64_t watermark) {
+  NotePlace(ReadPlace::At(watermark));
+  Arrive();
+}
+
 void MGetReads::OnNoValue(uint32_t /*index*/, const absl::Status& status) {
-  if (!absl::IsNotFound(status)) error_.Update(AsReadFailure(status));
+  error_.Update(AsReadFailure(status));
   Arrive();
 }
 
 void MGetReads::OnTooLong(uint32_t index, size_t value_bytes) {
+  // A second fetch would often be of another moment.
+  is_deferred_ |= fallback_ != nullptr;
   if (!Hold(slots_[index], value_bytes)) return Arrive();
   const RequestScope scope = call_.Requests();
   call_.store().GetInto(call_[index + 1], this, index, kAnyLength);
@@ -95,12 +125,17 @@ void MGetReads::WriteReply() {
 }
 
 void MGetReads::Finish() {
+  is_deferred_ |= fallback_ != nullptr && !IsOfOneMoment();
   if (!has_stopped()) WriteReply();
   short_values_.Clear();
   long_values_.clear();
   if (slots_.size() > kMaxKeysInFlight) std::vector<Slot>().swap(slots_);
   if (!error_.ok()) return call_.FinishWithError(std::exchange(error_, {}));
-  is_deferred_ ? call_.Defer() : call_.Finish();
+  if (!is_deferred_) return call_.Finish();
+  if (fallback_ == nullptr) return call_.Defer();
+  call_.owner().Drop(call_);
+  call_.memory().Release();
+  fallback_(call_);
 }
 
 }  // namespace whale::gateway

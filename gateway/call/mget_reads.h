@@ -1,5 +1,5 @@
-// Reads the values of an MGET across groups, and replies with them in order.
-// They are not of one moment.
+// Reads the values of an MGET without a draft, and replies with them in order.
+// Across groups, they are not of one moment.
 //
 // Thread-safety: none. Ownership: the call owns it, and uses it again.
 #ifndef WHALE_GATEWAY_CALL_MGET_READS_H_
@@ -14,6 +14,7 @@
 #include "absl/status/status.h"
 #include "client/base/read_sink.h"
 #include "gateway/protocol/bulk_strings.h"
+#include "gateway/store/store.h"
 
 namespace whale::gateway {
 
@@ -30,7 +31,13 @@ class MGetReads final : public client::ReadSink {
   // Reads all arguments, and finishes or defers the call, later. Not on a
   // draft.
   static void Read(Call& call);
+  // The same, but only if the values are all short and of one moment.
+  // Otherwise `fallback` gets the call. REQUIRES: the cluster has one shard.
+  static void ReadAtomically(Call& call, void (*fallback)(Call&));
+
   void OnValue(uint32_t index, const client::ValueView& found) override;
+  void OnAbsent(uint32_t index, const absl::Status& not_found,
+                uint64_t watermark) override;
   void OnNoValue(uint32_t index, const absl::Status& status) override;
   void OnTooLong(uint32_t index, size_t value_bytes) override;
 
@@ -43,7 +50,10 @@ class MGetReads final : public client::ReadSink {
   };
 
   bool has_stopped() const { return is_deferred_ || !error_.ok(); }
-  void Start();
+  static MGetReads& Of(Call& call);
+  void Start(void (*fallback)(Call&));
+  void NotePlace(ReadPlace place);
+  bool IsOfOneMoment() const;
   void Ask();
   // Returns false if the call has stopped, for this or another reason.
   bool Hold(Slot& slot, size_t bytes);
@@ -52,6 +62,8 @@ class MGetReads final : public client::ReadSink {
   void Finish();
 
   Call& call_;
+  void (*fallback_)(Call&) = nullptr;  // null: across groups
+  ReadPlace common_;                   // at which all replies so far are right
   bool is_deferred_ = false;
   absl::Status error_;
   std::vector<Slot> slots_;

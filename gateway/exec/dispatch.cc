@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "gateway/call/mget_reads.h"
 #include "gateway/exec/edits.h"
 #include "gateway/protocol/command.h"
 
@@ -16,6 +17,12 @@ void Dispatch(Call& call) {
     // On one key, that form is atomic, and takes the fewest requests.
     if (std::cmp_equal(call.size(), 1 + command.keys.step)) {
       return command.across(call);
+    }
+    // Reads that leave together are mostly of one moment, and a draft costs
+    // several times as much.
+    if (command.across == &MGetReads::Read && call.size() <= kMaxKeysInFlight &&
+        call.owner().keyspace().placement().shards == 1) {
+      return MGetReads::ReadAtomically(call, &RunAtomically);
     }
     if (call.state().key_hashes.size() > 1 &&
         !call.owner().keyspace().has_groups()) {

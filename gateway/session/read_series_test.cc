@@ -73,6 +73,34 @@ TEST_F(ReadSeriesTest, WatermarksDoNotCountAfterASplit) {
   EXPECT_EQ(store_.gets, 3);
 }
 
+TEST_F(ReadSeriesTest, MGetReadsOnceUnlessItsValuesAreOfSeveralMoments) {
+  const auto mget_around = [this](const auto& change) {
+    store_.gets = store_.batches = 0;
+    Send("mget a b\n");
+    EXPECT_TRUE(store_.RunOne());
+    change();
+    return Receive();
+  };
+  EXPECT_EQ(mget_around([this] { Change("other", "3"); }),
+            "*2\r\n$1\r\n1\r\n$1\r\n2\r\n");
+  EXPECT_EQ(store_.gets + store_.batches, 2);
+  EXPECT_EQ(mget_around([this] {
+              Change("a", "3");
+              Change("b", "3");
+            }),
+            "*2\r\n$1\r\n3\r\n$1\r\n3\r\n");
+  EXPECT_EQ(mget_around([this] {
+              store_.values.clear();
+              ++store_.last_version;
+            }),
+            "*2\r\n$-1\r\n$-1\r\n");
+  EXPECT_EQ(stats().hits.value(), 4u);
+  EXPECT_EQ(stats().misses.value(), 2u);
+  facts_.refuses_cross_group = true;
+  EXPECT_THAT(mget_around([this] { store_.groups = {.shards = 2}; }),
+              testing::StartsWith("-CROSSSLOT"));
+}
+
 TEST_F(ReadSeriesTest, PrimaryStillSelectsFromLargeHashes) {
   Say("hget large f");
   store_.gets = 0;
