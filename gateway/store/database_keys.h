@@ -33,6 +33,7 @@ inline std::string DatabasePrefix(int database) {
 }
 
 inline std::string StoredKey(int database, std::string_view key) {
+  if (database == 0) return std::string(key);
   return DatabasePrefix(database).append(key);
 }
 
