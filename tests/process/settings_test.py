@@ -128,6 +128,21 @@ class CommandsTest(TestCase):
         _, said = whale("dump", "-", **settings)
         self.assertRegex(said, r"(?s)--database \(WHALE_DATABASE\) is ignored.*dumped 2 records")
 
+    def test_database_of_listed_keys_changes_no_key_of_database_zero(self):
+        cluster = self.serving_cluster()
+        cluster.tool("put", "k", "kept")
+        settings = {"CLUSTER": cluster.address, "TIMEOUT": "60s"}
+        config = self.config("database = 1\n")
+        for words in "put k v", "cas k 0 v", "ttl k 1ms", "delete k":
+            for flags, variables in (config, {}), ((), {"DATABASE": 1}):
+                _, said = whale(*words.split(), *flags, **settings, **variables, code=2)
+                self.assertRegex(said, "nothing was changed: .* KEY is always in database 0", words)
+        value, said = whale("get", "k", *config, **settings)
+        self.assertEqual(value.strip(), "kept")
+        self.assertRegex(said, r"--database \(\S+:1\) is ignored")
+        for words in "put k v", "delete k":
+            self.assertEqual(whale(*words.split(), *config, **settings, DATABASE=0)[1], "")
+
     def test_coordinator_names_flags_that_an_existing_cluster_overrides(self):
         cluster = self.new_cluster()
         cluster.lease = "1s"  # a recovery waits for it
@@ -135,9 +150,13 @@ class CommandsTest(TestCase):
         wait_for("the cluster", lambda: cluster.status().get("all_active"))
         cluster.stop(0)
         cluster.coordinator_flags += ["--first-version", str(2**40)]
+        flags = list(cluster.coordinator_flags)
+        cluster.coordinator_flags += ["--replicas", "2", "--key-tags=false"]
         cluster.start(0)
-        wait_for("the warning", lambda: "--first-version has no effect" in cluster.log(0))
+        wait_for("the warnings", lambda: all(f"--{flag} has no effect" in cluster.log(0)
+                                             for flag in ("first-version", "replicas", "key-tags")))
         cluster.stop(0)
+        cluster.coordinator_flags = flags
         cluster.wipe(0)
         cluster.coordinator_flags += ["--syncs", "majority"]
         cluster.start(0)

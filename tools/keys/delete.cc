@@ -33,9 +33,10 @@ absl::Status CheckDelete(const DeleteFlags& flags, const Options& options) {
           "deleted");
     }
     if (flags.keys.database != 0) {
-      PrintNote(
-          "whale: warning: the database of the environment or the file is "
-          "ignored: KEY is in database 0");
+      return absl::InvalidArgumentError(
+          "nothing was changed: the environment or the file names another "
+          "database, but KEY is always in database 0; set WHALE_DATABASE=0 if "
+          "you mean that key, or use a Redis client");
     }
     return CheckOrdinaryKey(flags.key);
   }
