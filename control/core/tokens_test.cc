@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "control/core/state/epochs.h"
 #include "control/core/testing/fake_cluster.h"
 #include "proto/log_floors.h"
 
@@ -194,6 +195,30 @@ TEST_F(TokensTest, FloorOfAShardWithoutAPrimaryIsTheStartOfItsNextEpoch) {
   Wait(10 * kSecond);
   ASSERT_TRUE(cluster_.AllActive());
   EXPECT_EQ(FloorOf(kNew), cluster_.stored_shard(0).start());
+}
+
+TEST_F(TokensTest, ChoiceOfABranchLeavesANewTokenAFloor) {
+  const uint64_t committed = Write();
+  Add(kNew);
+  proto::StoredState forked = cluster_.stored();
+  proto::StoredShard& shard = *forked.mutable_shards(0);
+  shard.mutable_fork()->set_begin(committed);
+  ReserveEpoch(shard.epoch() + 1, &shard);
+  cluster_.PutStoreBack(forked);
+  Accept();
+  Wait(10 * kSecond);
+  proto::ChooseBranchRequest request;
+  request.set_server_id(Primary());
+  request.set_confirm(true);
+  Effects effects;
+  ASSERT_EQ(
+      cluster_.core().ChooseBranch(request, cluster_.now_ns, &effects).status(),
+      absl::OkStatus());
+  cluster_.Execute(std::move(effects));
+  Wait(10 * kSecond);
+  ASSERT_TRUE(cluster_.AllActive());
+  EXPECT_GE(FloorOf(kNew), committed);
+  EXPECT_EQ(FloorOf(kOld), 0U);
 }
 
 TEST_F(TokensTest, OldestOfManyGenerationsGetsAHigherFloor) {

@@ -58,7 +58,8 @@ std::optional<uint64_t> LsnFor(const proto::LogFloor& floor,
                                const ShardView& view) {
   const proto::StoredState& wanted = view.cluster.wanted;
   // The child of a split still receives its parent's older writes.
-  if (wanted.has_split() && wanted.split().child() == view.shard) {
+  if (wanted.has_split() && wanted.split().child() == view.shard &&
+      wanted.split().step() != proto::SPLIT_DROP) {
     return std::nullopt;
   }
   if (view.wanted().epoch() > floor.epoch()) return view.wanted().start();
