@@ -68,7 +68,11 @@ absl::Status RunGateway(const gateway::GatewayOptions& options,
           {.ca = options.cluster.tls_ca_file,
            .certificate = options.cluster.tls_certificate_file,
            .key = options.cluster.tls_key_file}));
-  if (options.tls) certificates->ServesAt({});
+  if (options.tls) {
+    // Only the host matters, and the flag may leave out the port.
+    const HostPort advertised{options.sentinel.advertised.host, 1};
+    certificates->ServesAt({advertised.Text()});
+  }
   const TokenWatch tokens(options.token_source);
   gateway::GatewayOptions with_version = options;
   with_version.version = Version();

@@ -47,6 +47,28 @@ class Doctor(TestCase):
                         for part in ("ca", "cert", "key"))
         self.assertRegex(self.findings(table), "PROBLEM TLS files: cannot read tls-key")
 
+    def test_certificate_must_fit_each_service_of_the_file(self) -> None:
+        access, config = self.directory / "access", self.directory / "whale.toml"
+        run(ROOT / "deploy/make_access.sh", access, "db.test")
+
+        def faults(tables: str, holder: Path = access) -> str:
+            config.write_text("".join(f'tls-{part} = "{holder}/{part}.pem"\n'
+                                      for part in ("ca", "cert", "key")) + tables)
+            result = run(WHALE, "doctor", "--json", "--config", config, "--dir", self.directory,
+                         "--pool-bytes", "1MiB", code=None)
+            return "\n".join(one["text"] for one in json.loads(result.stdout)
+                             if one["what"] == "TLS files")
+
+        for tables in ('[coordinator]\nadvertise = "NAME:7400"',
+                       '[serve]\nfabric-advertise = "NAME"',
+                       '[serve]\nfabric-advertise-clients = "NAME:7411"',
+                       '[redis]\ntls = true\nsentinel-advertise = "NAME"'):
+            self.assertIn("is not for other.test", faults(tables.replace("NAME", "other.test")))
+        self.assertEqual(faults('[coordinator]\nadvertise = "db.test:7400"\n[redis]\ntls = true'),
+                         "usable")
+        self.assertIn("serverAuth", faults("[redis]\ntls = true", access / "application"))
+        self.assertEqual(faults("[redis]\ntls = false", access / "application"), "usable")
+
 
 class Server(TestCase):
     in_memory = True

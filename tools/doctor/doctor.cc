@@ -84,7 +84,9 @@ void RegisterDoctor(Program& program) {
       "of each shard (whale.doctor.N), reads it at every\nreplica, and deletes "
       "it. Exit code 2 if there is a problem.\n\n"
       "If the file of --config has a table [serve], it checks that server's "
-      "pools, fabric and TLS files.");
+      "pools, fabric and TLS files.\nIt also checks the TLS files of the "
+      "tables "
+      "[coordinator] and [redis].");
   struct Flags {
     DoctorFlags doctor;
     std::string workers = "1";

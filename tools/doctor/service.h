@@ -12,7 +12,8 @@
 namespace whale::tools {
 
 // Sets the number of pools from `workers`, the text of that flag. If the file
-// has the table, also applies a server's defaults, and checks the TLS files.
+// has the table, also applies a server's defaults. Checks the TLS files of each
+// service that has a table.
 // REQUIRES: `options` are resolved. Errors: a bad --workers or --domain.
 absl::Status FollowService(const Options& options, const std::string& workers,
                            DoctorFlags* flags, Findings* findings);
