@@ -18,6 +18,7 @@
 #include "common/ids.h"
 #include "logstore/filtered_log.h"
 #include "node/clients/client_port.h"
+#include "node/primary/stale_bytes.h"
 #include "node/roles/shard_parts.h"
 #include "proto/wire.h"
 
@@ -49,7 +50,9 @@ inline LogRead LogReadOf(const ClientRequest& request,
 class LogReads {
  public:
   explicit LogReads(const ShardParts& parts)
-      : parts_(parts), filtered_(&parts.state->log) {}
+      : parts_(parts),
+        filtered_(&parts.state->log),
+        stale_(&parts.state->log) {}
 
   void Serve(LogRead read);
   // Answers the waiting reads that have records now, or whose time is over.
@@ -76,9 +79,12 @@ class LogReads {
   void Answer(const LogRead& read);
   // Returns false if the reader must get all records.
   bool AnswerFiltered(const LogRead& read, Lsn committed);
+  // For a position among stale bytes. The reader finds no record there.
+  void AnswerWithZeros(const LogRead& read, Lsn committed);
 
   const ShardParts parts_;
   logstore::FilteredLog filtered_;
+  StaleBytes stale_;
   std::vector<Waiting> waiting_;  // bounded by the clients' credits
 };
 
