@@ -26,6 +26,9 @@ std::vector<std::string> ExpiryWarnings(const std::string& owner,
 void AddExpiryWarnings(const Certificates* coordinator, absl::Time now,
                        proto::ClusterStatus* status);
 
+// Names the gateways that have refused to load their renewed files.
+void WarnOfGatewaysFiles(proto::ClusterStatus* status);
+
 // Names the running servers and gateways that are at another step of a change
 // of the CA than the coordinator. Their open connections hide that.
 void WarnOfOtherCas(const Certificates& coordinator,

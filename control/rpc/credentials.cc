@@ -131,6 +131,10 @@ std::shared_ptr<const Certificates> ChannelMaker::certificates() const {
   return source_ == nullptr ? nullptr : source_->Current();
 }
 
+bool ChannelMaker::keeps_earlier_certificates() const {
+  return source_ != nullptr && !source_->problem().ok();
+}
+
 absl::StatusOr<std::shared_ptr<Channel>> ChannelMaker::OpenLasting(
     const std::string& address) const {
   WHALE_ASSIGN_OR_RETURN(const HostPort name, ParseHostPort(address));

@@ -58,6 +58,8 @@ class ChannelMaker {
   void Authorize(grpc::ClientContext* context) const;
   // Those that Open would use now; null without TLS.
   std::shared_ptr<const Certificates> certificates() const;
+  // Returns true if those are not the ones in the files, which are unusable.
+  bool keeps_earlier_certificates() const;
 
  private:
   ClientSecurity security_;

@@ -24,7 +24,7 @@ restart() { # NAME
   stop "$1" || fail "$1 did not stop cleanly"
   launch "$1"
 }
-status_has() { "$whale" status | grep -E "$1"; }
+status_has() { "$whale" status "${@:2}" | grep -E "$1"; }
 status_is_calm() { "$whale" status >status.log && ! grep certificate status.log; }
 metrics_have() { # PORT_OFFSET REGEX
   curl -s --noproxy '*' "http://127.0.0.1:$((port + $1))/metrics" | grep -E "$2"
@@ -60,6 +60,8 @@ cp new/cert.pem live/
 for offset in 9 10; do
   until_ok "wrong files are not reported" metrics_have $offset '^whale_tls_reload_failed 1$'
 done
+until_ok "no warning of the gateway" status_has "gateway on .* keeps its earlier certificates" \
+  --tls-cert old/cert.pem --tls-key old/key.pem
 until_ok "the log does not say why" grep "is not the key of the certificate" server-1.log
 until_ok "half a renewal locks clients out" \
   "$whale" get key --tls-cert old/cert.pem --tls-key old/key.pem
