@@ -139,6 +139,9 @@ std::vector<std::string> IgnoredPoolFlags(const OpenedPool& opened,
   warn_if(options.persist != "always" && domain != "disk", "persist",
           options.persist, "the domain " + domain,
           "An interval is only for the domain disk");
+  warn_if(options.persist == "always" && domain == "shm", "persist",
+          options.persist, "the domain shm",
+          "Its data does not survive a power loss");
   return warnings;
 }
 

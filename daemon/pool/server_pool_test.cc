@@ -116,7 +116,8 @@ TEST_F(ServerPoolTest, OnlyGivenFlagsThatDifferAreCalledIgnored) {
                                      "domain",     "persist"};
   EXPECT_THAT(IgnoredPoolFlags(
                   *pool, {.pool_bytes = 80 * kMiB, .shards = 1, .given = all}),
-              ::testing::IsEmpty());
+              ::testing::ElementsAre(
+                  ::testing::HasSubstr("--persist always is ignored")));
   PoolOptions other{.persist = "interval",
                     .domain = "disk",
                     .pool_bytes = 72 * kMiB,

@@ -241,7 +241,8 @@ class DevTest(TestCase):
         self.assertNotIn("power", in_memory)
         self.assertEqual(domain(disk / "old"), in_memory)
         self.assertIn("another domain", self.refusal(disk / "old", "--domain", "disk"))
-        self.assertIn("another domain", self.refusal(disk / "old", "--persist", "interval=1s"))
+        for persist in "always", "interval=1s":
+            self.assertIn("another domain", self.refusal(disk / "old", "--persist", persist))
 
 
 if __name__ == "__main__":

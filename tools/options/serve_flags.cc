@@ -125,8 +125,6 @@ std::vector<std::string> ServeArguments(const daemon::ServerOptions& server) {
       server.fabric.verbs,
       "--domain",
       server.pool.domain,
-      "--persist",
-      server.pool.persist,
       "--socket-group",
       server.fabric.socket_group,
       "--log-level",
@@ -144,6 +142,11 @@ std::vector<std::string> ServeArguments(const daemon::ServerOptions& server) {
                                        server.fabric.listen_clients.empty()
                                            ? "127.0.0.1:0"
                                            : server.fabric.listen_clients});
+  }
+  // A server warns of this flag if its pool is only in memory.
+  if (server.pool.persist != "always" ||
+      server.pool.given.contains("persist")) {
+    arguments.insert(arguments.end(), {"--persist", server.pool.persist});
   }
   if (server.is_spin_explicit) {
     arguments.insert(arguments.end(),
