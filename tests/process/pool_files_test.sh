@@ -5,7 +5,7 @@
 #   pool_files_test.sh WHALE
 # shellcheck source=tests/process/cli_lib.sh
 source "$(dirname "$0")/cli_lib.sh"
-export WHALE_TIMEOUT=50s
+export WHALE_TIMEOUT=50s WHALE_COORDINATOR=127.0.0.1:$port
 
 serve() { start_server 1 --fabric tcp --fabric-listen 127.0.0.1:0 "$@"; }
 

@@ -27,7 +27,7 @@ ACCOUNTS = [f"{{bank}}{i}" for i in range(4)]
 
 def setUpModule():
     global cluster
-    cluster = Cluster(PORT, "--key-tags")
+    cluster = Cluster(PORT, "--shards", "3")
 
 
 def tearDownModule():

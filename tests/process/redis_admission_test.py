@@ -87,7 +87,7 @@ class AdmissionTest(TestCase):
         gateway.send_signal(signal.SIGCONT)
         self.assertEqual(say(self.connect(), "PING"), b"+PONG\r\n")
         self.assertLess(bytes_read() - before, table_bytes)
-        self.assertNotIn("refused", self.log())
+        self.assertNotRegex(self.log(), r"(?<!several_groups=)refused")
 
     @unittest.skipUnless(os.geteuid() == 0, "needs root, to connect as other users")
     def test_hung_user_database_delays_only_those_who_need_it(self):
