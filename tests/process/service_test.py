@@ -45,7 +45,7 @@ class Doctor(TestCase):
     def test_missing_certificate_is_a_problem(self) -> None:
         table = "".join(f'tls-{part} = "{self.directory}/no.pem"\n'
                         for part in ("ca", "cert", "key"))
-        self.assertRegex(self.findings(table), "PROBLEM TLS files: cannot read tls-key")
+        self.assertRegex(self.findings(table), r"PROBLEM TLS files: cannot read tls-ca \S+/no.pem")
 
     def test_certificate_must_fit_each_service_of_the_file(self) -> None:
         access, config = self.directory / "access", self.directory / "whale.toml"

@@ -52,7 +52,8 @@ class PagesTest(unittest.TestCase):
             rest = rest.partition(shown)[2]
 
     def test_configuration(self):
-        self.follow(START, *CHANGES, "whale status --config whale.toml\n# evict\n", STOP)
+        status = "whale status --config whale.toml\n# old keys are deleted when full\n"
+        self.follow(START, *CHANGES, status, STOP)
         self.assertTrue((self.work / "server1/pool").exists())
 
     def test_checklist_passes_except_that_one_host_is_not_enough(self):

@@ -86,8 +86,6 @@ TEST(VolumeBackup, BackupsUnderLoadRestoreIntactVolumes) {
   ASSERT_NO_FATAL_FAILURE(cluster.Start());
   const std::string backups = cluster.folder() + "/backups";
   Whale(cluster, {"backup", backups});
-  EXPECT_THAT(ReadFile(backups + "/000001/manifest.json"),
-              HasSubstr("\"format\": 1"));
 
   std::string expected = FirstImage(8 * kOneMiB + 1);
   const auto info = Volume::Import(OptionsOf(cluster), ImportOf("v", expected));

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """A cluster of version 19 is raised when this release opens it, but not while it runs.
 
-  old_cluster_test.py WHALE OLD LAST [TEST...]
+  old_cluster.py WHALE OLD LAST [TEST...]
 
 OLD is the program of release 0.19.0, and LAST that of release 0.20.0.
 """
