@@ -203,6 +203,11 @@ TEST_F(TokensTest, ChoiceOfABranchLeavesANewTokenAFloor) {
   proto::StoredState forked = cluster_.stored();
   proto::StoredShard& shard = *forked.mutable_shards(0);
   shard.mutable_fork()->set_begin(committed);
+  // Only a pool that knows its history can be chosen.
+  ASSERT_FALSE(shard.lineage().empty());
+  for (const uint32_t id : shard.members()) {
+    *cluster_.server(id).shard(0).mutable_lineage() = shard.lineage();
+  }
   ReserveEpoch(shard.epoch() + 1, &shard);
   cluster_.PutStoreBack(forked);
   Accept();
@@ -214,6 +219,10 @@ TEST_F(TokensTest, ChoiceOfABranchLeavesANewTokenAFloor) {
   ASSERT_EQ(
       cluster_.core().ChooseBranch(request, cluster_.now_ns, &effects).status(),
       absl::OkStatus());
+  // A fake server would keep this history in later epochs.
+  for (const uint32_t id : shard.members()) {
+    cluster_.server(id).shard(0).clear_lineage();
+  }
   cluster_.Execute(std::move(effects));
   Wait(10 * kSecond);
   ASSERT_TRUE(cluster_.AllActive());
