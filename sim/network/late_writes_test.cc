@@ -34,8 +34,9 @@ class LateWritesTest : public NetworkTest {
     ++cell->sequence;
     replica::StoreOwnCell(cells, *cell);
   }
-  void StartIdle() {
+  void StartIdle(bool has_one_kernel = false) {
     ClusterSetup setup = Reordering();
+    setup.has_one_kernel = has_one_kernel;
     setup.network.lost_packet_chance = 0;
     Start(setup);
     ASSERT_TRUE(Serves());
@@ -70,9 +71,10 @@ TEST_F(LateWritesTest, CorruptionIsReportedAfterTheRetryTime) {
   Form(/*seed=*/1, Usual());
 }
 
-// Without a coordinator, the epoch outlasts the wait for the record.
+// Without a coordinator, the epoch outlasts the wait for the record. On one
+// kernel, so does the lease without which a backup reports nothing.
 TEST_F(LateWritesTest, WriteThatIsLostWithItsConnectionIsNoCorruption) {
-  StartIdle();
+  StartIdle(/*has_one_kernel=*/true);
   cluster_->coordinator().Crash();
   ClaimMissingRecord();
   cluster_->network().KillConnectionsOf(1);
