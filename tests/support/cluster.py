@@ -130,8 +130,10 @@ class _Commands:
         if name in self.kernels:
             boot_id = self.directory / f"boot-id-{name}"
             boot_id.write_text(f"kernel{self.kernels[name]}\n")
-            environment.update(LD_PRELOAD=compiled("own_kernel", "-shared", "-fPIC", "-ldl"),
-                               BOOT_ID_FILE=str(boot_id))
+            # The mock of libibverbs may be there already.
+            preloads = (compiled("own_kernel", "-shared", "-fPIC", "-ldl"),
+                        os.environ.get("LD_PRELOAD", ""))
+            environment.update(LD_PRELOAD=" ".join(preloads).strip(), BOOT_ID_FILE=str(boot_id))
         # Only if it is asked to stop does `whale dev` delete its data.
         return self.children.launch(
             name, *self._host_of(name), *self.prefix, *disk, whale or self.whale, *words,
