@@ -132,8 +132,10 @@ class Machines:
             "unshare", "--mount", "--uts", "--ipc", "--cgroup", "--pid", "--fork", "--kill-child",
             HERE / "boot.sh", name, self._root, disk, self._backups if name in WITH_BACKUPS else "",
             environment={"DROPPED_CAPABILITIES": DROPPED_CAPABILITIES})
+        # The commands that give the machine its boot id come first, and have children too.
         self.running[name], = self._processes.wait_for(
-            "process 1", lambda: children_of(process.pid), [name])
+            "process 1", lambda: Path(f"/proc/{process.pid}/comm").read_text() == "unshare\n"
+            and children_of(process.pid), [name])
 
     def _await_end(self, name: str) -> None:
         self._processes.named[name].wait(COMMAND_SECONDS)
