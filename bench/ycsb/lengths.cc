@@ -50,6 +50,17 @@ absl::StatusOr<Lengths> Lengths::FromHistogram(std::string_view text,
       absl::StrCat(name, " has no bucket with a count above 0"));
 }
 
+std::vector<std::pair<uint64_t, uint64_t>> Lengths::Weights() const {
+  std::vector<std::pair<uint64_t, uint64_t>> weights;
+  weights.reserve(buckets_.size());
+  uint64_t before = 0;
+  for (const Bucket& bucket : buckets_) {
+    weights.emplace_back(bucket.length, bucket.count_upto - before);
+    before = bucket.count_upto;
+  }
+  return weights;
+}
+
 uint64_t Lengths::Next(Prng& prng) const {
   if (min_ == max_) return min_;
   if (zipfian_) return min_ + zipfian_->Next(prng);

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -30,6 +31,14 @@ class Lengths {
 
   uint64_t min() const { return min_; }
   uint64_t max() const { return max_; }
+  // As YCSB's property names it, such as "uniform".
+  const char* name() const {
+    if (!buckets_.empty()) return "histogram";
+    if (min_ == max_) return "constant";
+    return zipfian_ ? "zipfian" : "uniform";
+  }
+  // Of a histogram: each length, and its weight.
+  std::vector<std::pair<uint64_t, uint64_t>> Weights() const;
   // Draws nothing if there is only one length.
   uint64_t Next(Prng& prng) const;
 

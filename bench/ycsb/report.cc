@@ -1,7 +1,9 @@
 #include "bench/ycsb/report.h"
 
 #include <iterator>
+#include <map>
 #include <nlohmann/json.hpp>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
@@ -84,42 +86,120 @@ Json OperationJson(const OperationStats& stats) {
   return json;
 }
 
-// One entry per interval: since when, how many operations, how long they took.
-Json SeriesJson(const PhaseResult& result, int64_t interval_ns) {
-  static const Histogram kNothing;
+Json TrafficJson(const Traffic& traffic) {
+  const Histogram& latency = traffic.latency_ns;
+  Json json = {{"operations", latency.count()},
+               {"failed", traffic.failed},
+               {"read_bytes", traffic.read_bytes},
+               {"written_bytes", traffic.written_bytes}};
+  for (const Point& point : kPoints) {
+    json[point.json_name] =
+        Us(static_cast<double>(latency.Percentile(point.percent)));
+  }
+  json["max_us"] = Us(static_cast<double>(latency.max()));
+  return json;
+}
+
+using TrafficByKind = std::map<OperationKind, Traffic>;
+
+TrafficByKind TotalsOf(const PhaseResult& result) {
+  TrafficByKind totals;
+  for (const auto& [interval, by_kind] : result.series) {
+    for (const auto& [kind, traffic] : by_kind) totals[kind].Merge(traffic);
+  }
+  return totals;
+}
+
+Traffic SumOf(const TrafficByKind& by_kind) {
+  Traffic sum;
+  for (const auto& [kind, traffic] : by_kind) sum.Merge(traffic);
+  return sum;
+}
+
+// Each interval has an entry, and in it each kind of `totals`, so that an
+// outage shows as zeros.
+Json SeriesJson(const PhaseResult& result, const TrafficByKind& totals,
+                int64_t interval_ns) {
   const uint64_t end =
       result.series.empty() ? 0 : result.series.rbegin()->first + 1;
   Json series = Json::array();
   for (uint64_t i = 0; i < end; ++i) {
     const auto found = result.series.find(i);
-    const Histogram& interval =
-        found == result.series.end() ? kNothing : found->second;
-    Json one = {{"from_ms", static_cast<double>(i) *
-                                static_cast<double>(interval_ns) / 1e6},
-                {"operations", interval.count()}};
-    for (const Point& point : kPoints) {
-      one[point.json_name] =
-          Us(static_cast<double>(interval.Percentile(point.percent)));
+    TrafficByKind by_kind =
+        found == result.series.end() ? TrafficByKind() : found->second;
+    const double from_ms =
+        static_cast<double>(i) * static_cast<double>(interval_ns) / 1e6;
+    Json one = {
+        {"from_ms", from_ms},
+        {"unix_ms", result.start_unix_ms + static_cast<int64_t>(from_ms)}};
+    one.update(TrafficJson(SumOf(by_kind)));
+    for (const auto& [kind, total] : totals) {
+      one["kinds"][std::string(OperationName(kind))] =
+          TrafficJson(by_kind[kind]);
     }
-    one["max_us"] = Us(static_cast<double>(interval.max()));
     series.push_back(std::move(one));
   }
   return series;
 }
 
+// The settings of the workload that are in effect only with certain others.
+Json ShapeJson(const RunOptions& options) {
+  const Workload& workload = options.workload;
+  Json json = {{"insertorder", options.keys.is_ordered ? "ordered" : "hashed"},
+               {"zeropadding", options.keys.min_digits},
+               {"insertstart", options.range.first},
+               {"insertcount", options.range.CountAmong(options.records)},
+               {"fieldlengthdistribution",
+                options.fields ? options.fields->lengths.name() : "constant"}};
+  if (options.fields) {
+    const Lengths& lengths = options.fields->lengths;
+    json["fieldcount"] = options.fields->count;
+    json["minfieldlength"] = lengths.min();
+    json["fieldlength"] = lengths.max();
+    if (!lengths.Weights().empty())
+      json["fieldlengthhistogram"] = lengths.Weights();
+  }
+  if (workload.distribution == Distribution::kHotspot) {
+    json["hotspotdatafraction"] = workload.hot_records;
+    json["hotspotopnfraction"] = workload.hot_operations;
+  }
+  if (workload.distribution == Distribution::kExponential) {
+    json["exponential.percentile"] = workload.recent_percent;
+    json["exponential.frac"] = workload.recent_records;
+  }
+  if (workload.scans > 0) {
+    json["minscanlength"] = workload.min_scan_length;
+    json["maxscanlength"] = workload.max_scan_length;
+    json["scanlengthdistribution"] =
+        workload.has_skewed_scans ? "zipfian" : "uniform";
+  }
+  return json;
+}
+
 Json PhaseJson(const PhaseResult& result, int64_t interval_ns) {
+  const TrafficByKind totals = TotalsOf(result);
+  const Traffic sum = SumOf(totals);
   Json json = {{"phase", PhaseName(result.phase)},
+               {"start_unix_ms", result.start_unix_ms},
                {"elapsed_ms", static_cast<double>(result.elapsed_ns) / 1e6},
                {"operations", result.operations},
+               {"failed", result.failed},
                {"operations_per_second", result.throughput()},
+               {"read_bytes", sum.read_bytes},
+               {"written_bytes", sum.written_bytes},
                {"gave_up", result.gave_up}};
   for (int i = 0; i < kOperationKinds; ++i) {
     if (!Used(result.kinds[i])) continue;
-    const auto name = OperationName(static_cast<OperationKind>(i));
-    json["kinds"][std::string(name)] = OperationJson(result.kinds[i]);
+    const auto kind = static_cast<OperationKind>(i);
+    Json one = OperationJson(result.kinds[i]);
+    const auto total = totals.find(kind);
+    one["read_bytes"] = total == totals.end() ? 0 : total->second.read_bytes;
+    one["written_bytes"] =
+        total == totals.end() ? 0 : total->second.written_bytes;
+    json["kinds"][std::string(OperationName(kind))] = std::move(one);
   }
   json["errors"] = result.errors;
-  json["series"] = SeriesJson(result, interval_ns);
+  json["series"] = SeriesJson(result, totals, interval_ns);
   return json;
 }
 
@@ -195,6 +275,8 @@ std::string JsonReport(const RunOptions& options,
   json["interval_ms"] = static_cast<double>(options.interval_ns) / 1e6;
   json["value_bytes"] = options.value_bytes;
   json["seed"] = options.seed;
+  json["properties"] = ShapeJson(options);
+  json.update(Json::parse(circumstances.settings));
   json["commit"] = OrUnknown(circumstances.commit);
   json["host"] = OrUnknown(circumstances.host);
   json["client_hosts"] = circumstances.client_hosts;

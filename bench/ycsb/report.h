@@ -27,10 +27,13 @@ struct Circumstances {
   std::string pinning;
   std::string verified;  // outcome of --verify; "no" when not asked for
   std::vector<std::string> client_hosts = {};  // none: this machine
+  std::string settings =
+      "{}";  // a JSON object with further members of the report
 };
 
 // One JSON object: circumstances, options, and per phase and operation the
-// counts and percentiles, and per phase a time series.
+// counts, bytes and percentiles, also as a time series. docs/ycsb.md has the
+// fields.
 std::string JsonReport(const RunOptions& options,
                        const std::vector<PhaseResult>& phases,
                        const Circumstances& circumstances);

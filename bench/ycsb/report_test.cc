@@ -24,14 +24,18 @@ PhaseResult Sample() {
   reads.not_found = 1;
   reads.failed = 1;
   result.errors["UNAVAILABLE"] = "because \xff";
-  result.series[1].Record(1000);
+  result.failed = 1;
+  result.start_unix_ms = 5000;
+  Traffic& traffic = result.series[1][OperationKind::kRead];
+  traffic = {.failed = 1, .read_bytes = 700};
+  traffic.latency_ns.Record(1000);
   return result;
 }
 
 TEST(Report, TextIsYcsbs) {
   const std::string text = TextSummary(Sample());
   EXPECT_THAT(text, HasSubstr("[OVERALL], RunTime(ms), 2000\n"));
-  EXPECT_THAT(text, HasSubstr("[OVERALL], Throughput(ops/sec), 50.50\n"));
+  EXPECT_THAT(text, HasSubstr("[OVERALL], Throughput(ops/sec), 50.00\n"));
   EXPECT_THAT(text, HasSubstr("[READ], Operations, 99\n"));
   EXPECT_THAT(text, HasSubstr("[READ-FAILED], Operations, 2\n"));
   EXPECT_THAT(text, HasSubstr("[READ-FAILED], MaxLatency(us), 7.00\n"));
@@ -61,6 +65,11 @@ TEST(Report, JsonCarriesCircumstancesAndPercentiles) {
   EXPECT_EQ(phase["series"][1]["from_ms"], 1000.0);
   EXPECT_EQ(phase["series"][1]["operations"], 1);
   EXPECT_EQ(phase["series"][1]["p99_us"], 1.0);
+  EXPECT_EQ(phase["series"][1]["unix_ms"], 6000);
+  EXPECT_EQ(phase["series"][1]["kinds"]["READ"]["failed"], 1);
+  EXPECT_EQ(phase["series"][0]["kinds"]["READ"]["operations"], 0);
+  EXPECT_EQ(phase["operations_per_second"], 50.0);
+  EXPECT_EQ(phase["read_bytes"], 700);
 }
 
 TEST(Report, ProgressTellsRateAndTimeLeft) {

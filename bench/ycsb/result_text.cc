@@ -49,13 +49,21 @@ PhaseResult ResultFrom(const TextJson& json) {
   result.phase = static_cast<Phase>(json.at("phase").get<int>());
   json.at("elapsed_ns").get_to(result.elapsed_ns);
   json.at("operations").get_to(result.operations);
+  json.at("failed").get_to(result.failed);
+  json.at("start_unix_ms").get_to(result.start_unix_ms);
   json.at("gave_up").get_to(result.gave_up);
   json.at("errors").get_to(result.errors);
   for (int i = 0; i < kOperationKinds; ++i) {
     result.kinds[i] = StatsFrom(json.at("kinds").at(i));
   }
   for (const TextJson& one : json.at("series")) {
-    result.series.emplace(one.at(0).get<uint64_t>(), HistogramFrom(one.at(1)));
+    const auto kind =
+        static_cast<OperationKind>(one.at(1).get<uint8_t>() % kOperationKinds);
+    Traffic& traffic = result.series[one.at(0).get<uint64_t>()][kind];
+    traffic.latency_ns = HistogramFrom(one.at(2));
+    one.at(3).get_to(traffic.failed);
+    one.at(4).get_to(traffic.read_bytes);
+    one.at(5).get_to(traffic.written_bytes);
   }
   return result;
 }
@@ -66,6 +74,8 @@ std::string ResultToText(const PhaseResult& result) {
   TextJson json = {{"phase", static_cast<int>(result.phase)},
                    {"elapsed_ns", result.elapsed_ns},
                    {"operations", result.operations},
+                   {"failed", result.failed},
+                   {"start_unix_ms", result.start_unix_ms},
                    {"gave_up", result.gave_up},
                    {"errors", result.errors},
                    {"kinds", TextJson::array()},
@@ -73,8 +83,12 @@ std::string ResultToText(const PhaseResult& result) {
   for (const OperationStats& stats : result.kinds) {
     json["kinds"].push_back(ToJson(stats));
   }
-  for (const auto& [interval, latency_ns] : result.series) {
-    json["series"].push_back({interval, ToJson(latency_ns)});
+  for (const auto& [interval, by_kind] : result.series) {
+    for (const auto& [kind, traffic] : by_kind) {
+      json["series"].push_back({interval, static_cast<int>(kind),
+                                ToJson(traffic.latency_ns), traffic.failed,
+                                traffic.read_bytes, traffic.written_bytes});
+    }
   }
   return json.dump(-1, ' ', false, TextJson::error_handler_t::replace);
 }

@@ -20,7 +20,11 @@ TEST(ResultText, ComesBackAsItWas) {
     reads.latency_ns.Record(ns);
   }
   reads.missed_latency_ns[Miss::kFailed].Record(55);
-  result.series[1].Record(77);
+  result.failed = 2;
+  result.start_unix_ms = 9;
+  Traffic& scans = result.series[1][OperationKind::kScan];
+  scans = {.failed = 2, .read_bytes = 30, .written_bytes = 40};
+  scans.latency_ns.Record(77);
 
   const std::string text = ResultToText(result);
   EXPECT_EQ(text.find('\n'), std::string::npos);
@@ -42,7 +46,13 @@ TEST(ResultText, ComesBackAsItWas) {
   EXPECT_DOUBLE_EQ(got.latency_ns.Mean(), reads.latency_ns.Mean());
   EXPECT_EQ(got.missed_latency_ns.at(Miss::kFailed).max(), 55u);
   EXPECT_EQ(back->series.size(), 1u);
-  EXPECT_EQ(back->series.at(1).max(), 77u);
+  const Traffic& traffic = back->series.at(1).at(OperationKind::kScan);
+  EXPECT_EQ(traffic.latency_ns.max(), 77u);
+  EXPECT_EQ(traffic.failed, 2u);
+  EXPECT_EQ(traffic.read_bytes, 30u);
+  EXPECT_EQ(traffic.written_bytes, 40u);
+  EXPECT_EQ(back->failed, 2u);
+  EXPECT_EQ(back->start_unix_ms, 9);
 }
 
 TEST(ResultText, WhatIsNoResultIsRefused) {

@@ -79,18 +79,32 @@ struct OperationStats {
   void AddMissed(Miss miss, Histogram* histogram) const;
 };
 
+// Operations of one kind. A read-modify-write counts once, with both its
+// values.
+struct Traffic {
+  Histogram latency_ns;  // of those that did not fail
+  uint64_t failed = 0;   // also by a wrong value
+  // Of the values of those that did not fail.
+  uint64_t read_bytes = 0;
+  uint64_t written_bytes = 0;
+
+  void Merge(const Traffic& other);
+};
+
 struct PhaseResult {
   Phase phase = Phase::kRun;
   int64_t elapsed_ns = 0;
-  uint64_t operations = 0;  // as counted for throughput
+  uint64_t operations = 0;    // failed ones too
+  uint64_t failed = 0;        // of `operations`
+  int64_t start_unix_ms = 0;  // of the measured time; 0: not known
   std::array<OperationStats, kOperationKinds> kinds;
   // Failures by status code and what the first of each said.
   std::map<std::string, std::string> errors;
   bool gave_up = false;
-  // Latencies of all operations, by the number of the interval. An interval
-  // without operations has no entry: entries are large, and making many of them
-  // would slow the run down.
-  std::map<uint64_t, Histogram> series;
+  // All operations, by the number of the interval in which they ended. An
+  // interval without operations has no entry: entries are large, and making
+  // many of them would slow the run down.
+  std::map<uint64_t, std::map<OperationKind, Traffic>> series;
 
   // Adds what another thread or process did at the same time.
   void Merge(const PhaseResult& other);
@@ -103,6 +117,7 @@ struct PhaseResult {
     return of(OperationKind::kRead).not_found +
            of(OperationKind::kScan).not_found;
   }
+  // Operations per second, without the failed ones.
   double throughput() const;
 };
 
@@ -110,7 +125,7 @@ struct Progress {
   Phase phase;
   int64_t elapsed_ns;
   uint64_t operations;         // so far, failed ones too
-  uint64_t recent_operations;  // since the last report
+  uint64_t recent_operations;  // since the last report, without failed ones
   int64_t recent_ns;
   uint64_t total;
   uint64_t failed = 0;  // of `operations`

@@ -225,6 +225,8 @@ TEST_F(RunnerTest, PhaseInWhichNothingSucceedsIsGivenUp) {
   EXPECT_EQ(result->errors.at("UNAVAILABLE"), "told to fail");
   EXPECT_GT(last.failed, 0u);
   EXPECT_EQ(last.error, "told to fail");
+  EXPECT_EQ(result->failed, result->operations);
+  EXPECT_EQ(result->throughput(), 0);
 }
 
 TEST_F(RunnerTest, PhaseInWhichSomethingSucceedsIsNotGivenUp) {
@@ -291,8 +293,9 @@ TEST_F(RunnerTest, TheSeriesHasEveryOperationOnce) {
   const auto result = Run(Phase::kRun);
   ASSERT_TRUE(result.ok());
   uint64_t sum = 0;
-  for (const auto& [interval, latency_ns] : result->series) {
-    sum += latency_ns.count();
+  for (const auto& [interval, by_kind] : result->series) {
+    for (const auto& [kind, traffic] : by_kind)
+      sum += traffic.latency_ns.count();
   }
   EXPECT_EQ(sum, 20'000u);
   EXPECT_GT(result->series.size(), 1u);

@@ -123,8 +123,9 @@ absl::Status Team::Take(const std::string& line, Share* share, Tally* tally) {
   Progress& progress = tally->progress;
   const uint64_t more = now.done - std::min(now.done, share->done);
   progress.operations += more;
-  progress.recent_operations += more;
-  progress.failed += now.failed - std::min(now.failed, share->failed);
+  const uint64_t failed = now.failed - std::min(now.failed, share->failed);
+  progress.recent_operations += more - std::min(more, failed);
+  progress.failed += failed;
   if (!words[2].empty()) progress.error = words[2];
   *share = now;
   return absl::OkStatus();

@@ -24,7 +24,7 @@ TEST(Team, ResultsOfAllProcessesAreSummed) {
     report({.phase = phase, .operations = 1, .failed = 1, .error = "a b\nc"});
     result.elapsed_ns = process;
     result.operations = target == "there" && start_ns > 0 ? 10 : 0;
-    result.series[process].Record(process);
+    result.series[process][OperationKind::kRead].latency_ns.Record(process);
     return result;
   });
   ASSERT_TRUE(team.ok()) << team.status();

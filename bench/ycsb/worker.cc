@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "bench/monotonic.h"
 
 namespace whale::bench::ycsb {
@@ -53,13 +54,17 @@ void Worker::Run(int64_t start_ns) {
     if (cancel_->load(std::memory_order_relaxed)) return;
     result_ = PhaseResult{};
     done_.store(0, std::memory_order_relaxed);
+    failed_.store(0, std::memory_order_relaxed);
     start_ns += options_.warmup_ns;
   }
+  result_.start_unix_ms = absl::ToUnixMillis(
+      absl::Now() - absl::Nanoseconds(MonotonicNs() - start_ns));
   const bool has_end = is_limited_ && options_.max_time_ns > 0;
   Stage(start_ns, has_end ? start_ns + options_.max_time_ns : INT64_MAX,
         share_.total);
   result_.elapsed_ns = MonotonicNs() - start_ns;
   result_.operations = done();
+  result_.failed = failed();
 }
 
 void Worker::Stage(int64_t start_ns, int64_t end_ns, uint64_t total) {
@@ -128,6 +133,8 @@ void Worker::Start(uint32_t slot, int64_t start_ns) {
     s.number = chooser_->NextRecord();
   }
   s.start_ns = s.half_ns = start_ns;
+  s.has_failed = false;
+  s.read_bytes = s.written_bytes = 0;
   if (s.kind == OperationKind::kRead ||
       s.kind == OperationKind::kReadModifyWrite) {
     StartRead(slot);
@@ -147,6 +154,7 @@ void Worker::StartRead(uint32_t slot) {
 void Worker::StartWrite(uint32_t slot) {
   const uint64_t number = slots_[slot].number;
   const std::string_view value = values_.Make(number, stamps_.Next());
+  slots_[slot].written_bytes = value.size();
   const auto done = [this, slot](absl::Status status) {
     OnWritten(slot, status);
   };
@@ -170,37 +178,44 @@ void Worker::StartScan(uint32_t slot) {
 void Worker::OnScanned(
     uint32_t slot, uint64_t count,
     const absl::StatusOr<std::vector<ycsb::Record>>& records) {
-  const Slot& s = slots_[slot];
+  Slot& s = slots_[slot];
+  if (records.ok()) {
+    for (const ycsb::Record& record : *records)
+      s.read_bytes += record.value.size();
+  }
   const std::string_view start = keys_.Of(s.number);
   absl::Status status = records.status();
   if (status.ok() && (records->empty() || records->front().key > start)) {
     status = absl::NotFoundError("the first record is absent");
   }
-  if (Count(s.kind, status, s.start_ns) &&
+  if (Count(&s, s.kind, status, s.start_ns) &&
       (records->size() > count || records->front().key != start ||
        !values_.Matches(s.number, records->front().value) ||
        std::adjacent_find(records->begin(), records->end(),
                           [](const auto& a, const auto& b) {
                             return a.key >= b.key;
                           }) != records->end())) {
-    CountWrongValue(s.kind, "the scan from " + std::string(start) +
-                                " has a wrong value, order or length");
+    CountWrongValue(&s, s.kind,
+                    "the scan from " + std::string(start) +
+                        " has a wrong value, order or length");
   }
   Finish(slot);
 }
 
-void Worker::CountWrongValue(OperationKind kind, std::string what) {
+void Worker::CountWrongValue(Slot* slot, OperationKind kind,
+                             const std::string& what) {
   ++result_.kinds[static_cast<int>(kind)].wrong_value;
-  result_.errors.try_emplace("WRONG_VALUE", std::move(what));
+  NoteFailure(slot, "WRONG_VALUE", what);
 }
 
 void Worker::OnRead(uint32_t slot, const absl::StatusOr<std::string>& value) {
   Slot& s = slots_[slot];
-  const bool ok = Count(OperationKind::kRead, value.status(), s.start_ns);
+  const bool ok = Count(&s, OperationKind::kRead, value.status(), s.start_ns);
+  if (ok) s.read_bytes = value->size();
   if (ok && !values_.Matches(s.number, *value)) {
     const std::string key(keys_.Of(s.number));
     CountWrongValue(
-        OperationKind::kRead,
+        &s, OperationKind::kRead,
         value->size() == values_.value_bytes()
             ? "the bytes read under " + key +
                   " were never written under that key"
@@ -211,7 +226,7 @@ void Worker::OnRead(uint32_t slot, const absl::StatusOr<std::string>& value) {
   if (s.kind == OperationKind::kRead) {
     Finish(slot);
   } else if (!ok) {
-    Count(s.kind, value.status(), s.start_ns);
+    Count(&s, s.kind, value.status(), s.start_ns);
     Finish(slot);
   } else {
     s.half_ns = MonotonicNs();
@@ -222,9 +237,9 @@ void Worker::OnRead(uint32_t slot, const absl::StatusOr<std::string>& value) {
 void Worker::OnWritten(uint32_t slot, const absl::Status& status) {
   Slot& s = slots_[slot];
   if (s.kind == OperationKind::kReadModifyWrite) {
-    Count(OperationKind::kUpdate, status, s.half_ns);
+    Count(&s, OperationKind::kUpdate, status, s.half_ns);
   }
-  Count(s.kind, status, s.start_ns);
+  Count(&s, s.kind, status, s.start_ns);
   // A failed insert must not hide the later ones from readers.
   if (phase_ == Phase::kRun && s.kind == OperationKind::kInsert) {
     sequence_->Stored(s.record);
@@ -232,7 +247,7 @@ void Worker::OnWritten(uint32_t slot, const absl::Status& status) {
   Finish(slot);
 }
 
-bool Worker::Count(OperationKind kind, const absl::Status& status,
+bool Worker::Count(Slot* slot, OperationKind kind, const absl::Status& status,
                    int64_t start_ns) {
   OperationStats& stats = result_.kinds[static_cast<int>(kind)];
   finished_ns_ = MonotonicNs();
@@ -245,19 +260,32 @@ bool Worker::Count(OperationKind kind, const absl::Status& status,
   }
   ++stats.failed;
   stats.missed_latency_ns[Miss::kFailed].Record(finished_ns_ - start_ns);
-  const std::string text(status.message());
-  result_.errors.try_emplace(absl::StatusCodeToString(status.code()), text);
-  failed_.store(failed() + 1, std::memory_order_relaxed);
+  NoteFailure(slot, absl::StatusCodeToString(status.code()),
+              std::string(status.message()));
+  return false;
+}
+
+void Worker::NoteFailure(Slot* slot, const std::string& code,
+                         const std::string& text) {
+  slot->has_failed = true;
+  result_.errors.try_emplace(code, text);
   const std::lock_guard<std::mutex> lock(error_mutex_);
   last_error_ = text;
-  return false;
 }
 
 // Into the interval in which it finished.
 void Worker::Record(const Slot& slot) {
   const int64_t interval =
       (finished_ns_ - stage_start_ns_) / options_.interval_ns;
-  result_.series[interval].Record(finished_ns_ - slot.start_ns);
+  Traffic& traffic = result_.series[interval][slot.kind];
+  if (slot.has_failed) {
+    ++traffic.failed;
+    failed_.store(failed() + 1, std::memory_order_relaxed);
+    return;
+  }
+  traffic.latency_ns.Record(finished_ns_ - slot.start_ns);
+  traffic.read_bytes += slot.read_bytes;
+  traffic.written_bytes += slot.written_bytes;
 }
 
 void Worker::Finish(uint32_t slot) {

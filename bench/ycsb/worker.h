@@ -57,6 +57,9 @@ class Worker {
     uint64_t number;
     int64_t start_ns;  // of the operation: when it was due, if there is a rate
     int64_t half_ns;   // of a read-modify-write's write
+    bool has_failed;
+    uint64_t read_bytes;
+    uint64_t written_bytes;
   };
 
   void Stage(int64_t start_ns, int64_t end_ns, uint64_t total);
@@ -70,11 +73,14 @@ class Worker {
   void StartScan(uint32_t slot);
   void OnScanned(uint32_t slot, uint64_t count,
                  const absl::StatusOr<std::vector<ycsb::Record>>& records);
-  void CountWrongValue(OperationKind kind, std::string what);
+  void CountWrongValue(Slot* slot, OperationKind kind, const std::string& what);
   void OnRead(uint32_t slot, const absl::StatusOr<std::string>& value);
   void OnWritten(uint32_t slot, const absl::Status& status);
   // Counts one outcome under `kind`; returns whether it succeeded.
-  bool Count(OperationKind kind, const absl::Status& status, int64_t start_ns);
+  bool Count(Slot* slot, OperationKind kind, const absl::Status& status,
+             int64_t start_ns);
+  void NoteFailure(Slot* slot, const std::string& code,
+                   const std::string& text);
   void Record(const Slot& slot);
   void Finish(uint32_t slot);
 

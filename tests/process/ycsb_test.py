@@ -8,7 +8,8 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from support.cluster import SERVERS, Cluster, growing_timeouts, reserve_ports, run  # noqa: E402
+from support.cluster import (ROOT, SERVERS, Cluster, growing_timeouts,  # noqa: E402
+                             reserve_ports, run)
 from support.pools import POOL_DIRECTORY  # noqa: E402
 
 WHALE = str(Path(sys.argv.pop(1)).resolve())
@@ -45,6 +46,39 @@ class YcsbTest(unittest.TestCase):
 
     def report(self, *flags):
         return json.loads(self.ycsb("--json-only", *flags).stdout)
+
+    def test_json_has_settings_bytes_and_a_series_for_each_kind(self):
+        report = self.report("--records", 50, "--operations", 200, "--value-bytes", 300,
+                             "--processes", 2, "--durability", "replicated",
+                             "--consistency", "stale", "--any-replica")
+        self.assertEqual([report["client"][name] for name in
+                          ("durability", "consistency", "any_replica")], ["replicated", "stale", True])
+        self.assertEqual([shard["policy"]["reads"] for shard in report["cluster"]["shards"]],
+                         2 * ["leased"])
+        load, phase = report["phases"]
+        self.assertEqual((load["read_bytes"], load["written_bytes"]), (0, 50 * 300))
+        self.assertLessEqual(load["start_unix_ms"], phase["series"][0]["unix_ms"])
+        for kind, moved in ("READ", "read_bytes"), ("UPDATE", "written_bytes"):
+            self.assertEqual(sum(one["kinds"][kind][moved] for one in phase["series"]),
+                             300 * phase["kinds"][kind]["ok"])
+        page = (ROOT / "docs/ycsb.md").read_text()
+        for name in {*report, *report["client"], *report["cluster"], *report["properties"], *phase,
+                     *phase["kinds"]["READ"], *phase["series"][0]}:
+            self.assertIn(f"`{name}`", page)
+
+    def test_refused_puts_are_no_throughput(self):
+        file = self.directory / "full.json"
+        self.ycsb("--workload", "w", "--distribution", "uniform", "--value-bytes", 1_000_000,
+                  "--records", 1000, "--operations", 200, "--phase", "run", "--pipeline", 8,
+                  "--json", file, code=2)
+        (phase,) = json.loads(file.read_text())["phases"]
+        stored, failed = phase["kinds"]["UPDATE"]["ok"], phase["failed"]
+        self.assertGreater(failed, 0)
+        self.assertEqual(sum(one["failed"] for one in phase["series"]), failed)
+        self.assertEqual(phase["written_bytes"], stored * 1_000_000)
+        self.assertAlmostEqual(phase["operations_per_second"] * phase["elapsed_ms"] / 1000, stored)
+        run(ROOT / "bench/report", "--out", self.directory / "report", file)
+        self.assertIn(f"| UPDATE | {failed} |", (self.directory / "report/report.md").read_text())
 
     def test_all_workloads_run(self):
         self.ycsb("--phase", "load", "--pipeline", 16)

@@ -273,7 +273,8 @@ void RegisterBenchMirror(Program& program) {
       "  volume  one transaction of a volume; waits once\n"
       "Runs both ends on this machine, or one with --listen and the other with "
       "--connect. The memory is ordinary memory. Without --cluster, a cluster "
-      "for the volume is started here. bench/report plots the JSON.");
+      "for the volume is started here. /usr/share/whale/bench/report plots the "
+      "JSON.");
   auto flags = std::make_shared<MirrorFlags>();
   Options& options = command.options;
   flags->options = &options;

@@ -31,6 +31,7 @@
 #include "logstore/record.h"
 #include "tools/base/output.h"
 #include "tools/bench/ycsb_hosts.h"
+#include "tools/bench/ycsb_settings.h"
 #include "tools/bench/ycsb_workload.h"
 #include "tools/dev/cluster.h"
 #include "tools/options/choice.h"
@@ -254,6 +255,7 @@ Circumstances CircumstancesOf(const YcsbFlags& flags,
                   : "clients on " + absl::StrJoin(flags.pin_cpus, ",");
   c.verified = "no";
   c.client_hosts = flags.remote.hosts;
+  c.settings = YcsbSettingsJson(flags.cluster, flags.read, flags.write, status);
   return c;
 }
 
