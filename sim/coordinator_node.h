@@ -73,6 +73,13 @@ class CoordinatorNode {
   bool settled() const { return writes_under_way_ == 0; }
   // An operator's request; false: refused, or the coordinator is away.
   bool Ask(control::CoordinatorCore::Plan plan);
+  // The same with a guard. The reply counts once IsStored() is true in this
+  // life.
+  absl::StatusOr<proto::AdminReply> Ask(const control::PlanGuard& guard,
+                                        control::CoordinatorCore::Plan plan);
+  // Returns true if all that this life has accepted is in the store.
+  bool IsStored() const { return running() && core_->StorePending().empty(); }
+  uint64_t life() const { return life_; }
   bool Balance();
   bool DeclareLost(const proto::DeclareLostRequest& request);
   absl::StatusOr<proto::RecoverReply> Recover(

@@ -18,6 +18,7 @@
 #include "control/rpc/channel.h"
 #include "control/rpc/credentials.h"
 #include "control/rpc/self_probe.h"
+#include "proto/refusal.h"
 
 namespace whale::control {
 
@@ -65,6 +66,23 @@ class Desk {
   std::string leader_;                     // guarded by mutex_
 };
 
+// A call that has one reply.
+struct UnaryCall {
+  // Ends the call, and tells the caller the reason of an error.
+  void Finish(const absl::Status& status) const {
+    if (const proto::Refusal reason = proto::RefusalOf(status);
+        reason != proto::REFUSAL_NONE) {
+      context->AddTrailingMetadata(proto::kRefusalHeader,
+                                   proto::Refusal_Name(reason));
+    }
+    reactor->Finish(grpc::Status(static_cast<grpc::StatusCode>(status.code()),
+                                 std::string(status.message())));
+  }
+
+  grpc::CallbackServerContext* context;
+  grpc::ServerUnaryReactor* reactor;
+};
+
 // Shared by all services.
 struct Front {
   explicit Front(Guard the_guard) : guard(std::move(the_guard)) {}
@@ -90,21 +108,21 @@ struct Front {
                ? grpc::Status(grpc::StatusCode::UNAVAILABLE, kLoopHangs)
                : grpc::Status::OK;
   }
-  // Calls `work(loop)`, which answers through the reactor that is returned, if
-  // the caller may have it.
+  // Calls `work(loop, call)`, which finishes the call, if the caller may have
+  // it.
   template <typename Work>
   grpc::ServerUnaryReactor* Handle(grpc::CallbackServerContext* context,
                                    Role needed, Work work) const {
     probe.NoteLoad();
-    grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+    const UnaryCall call{context, context->DefaultReactor()};
     std::shared_ptr<CoordinatorLoop> loop;
     const grpc::Status status = Admit(context, needed, &loop);
     if (status.ok()) {
-      work(*loop, reactor);
+      work(*loop, call);
     } else {
-      reactor->Finish(status);
+      call.Finish(FromGrpc(status));
     }
-    return reactor;
+    return call.reactor;
   }
 
   // Every coordinator replies to this itself, and at once.

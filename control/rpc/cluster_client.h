@@ -48,6 +48,11 @@ class ClusterClient {
   absl::Status ReportGateway(const proto::GatewayReport& report,
                              absl::Duration timeout);
 
+  // The next change requires this revision of the plan, and each later one that
+  // which the one before has left. 0: none does. The error of a change has the
+  // coordinator's reason (proto/refusal.h).
+  void RequireRevision(uint64_t revision);
+
   absl::StatusOr<proto::AdminReply> SetPolicy(
       const proto::SetPolicyRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> AddServer(
@@ -58,6 +63,12 @@ class ClusterClient {
       const proto::ReplaceServerRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> Drain(const proto::ServerRequest& request,
                                           absl::Duration timeout);
+  absl::StatusOr<proto::AdminReply> StartMaintenance(
+      const proto::ServerRequest& request, absl::Duration timeout);
+  absl::StatusOr<proto::AdminReply> EndMaintenance(
+      const proto::ServerRequest& request, absl::Duration timeout);
+  absl::StatusOr<proto::AdminReply> CancelPlan(
+      const proto::CancelPlanRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> MoveShard(
       const proto::MoveShardRequest& request, absl::Duration timeout);
   absl::StatusOr<proto::AdminReply> SetChain(

@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import grpc
@@ -132,6 +133,93 @@ class AdminApiTest(TestCase):
         self.assertEqual(list(reply.warnings),
                          ["policy.evicts has no effect: `fields` does not name it"])
 
+    def status(self):
+        def known():
+            try:
+                return [services.ClusterStub(self.channel).GetStatus(
+                    pb.GetStatusRequest(), metadata=bearer("admin"))]
+            except grpc.RpcError:
+                return None
+        return wait_for("the status", known)[0]
+
+    def reason(self, call, request):
+        """Retries as a controller does. Returns "" if the request is accepted."""
+        def outcome():
+            try:
+                getattr(services.AdminStub(self.channel), call)(request, metadata=bearer("admin"))
+                return [""]
+            except grpc.RpcError as error:
+                if error.code() == grpc.StatusCode.UNAVAILABLE:
+                    return None
+                return [dict(error.trailing_metadata())["whale-refusal"]]
+        return wait_for("a reply", outcome)[0]
+
+    def test_one_of_two_controllers_wins_also_after_a_restart(self):
+        self.cluster.start(1, 2, 3)
+        wait_for("the cluster", lambda: [s.active for s in self.shards()] == [True])
+        for guard in "if_revision", "if_epoch":
+            wait_for("rest", lambda: not self.status().not_whole and list(
+                self.shards()[0].fixed_chain) in ([], list(self.shards()[0].members)))
+            seen = self.status()
+            value = seen.plan_revision if guard == "if_revision" else seen.map.shards[0].epoch
+            requests = [pb.SetChainRequest(servers=order, **{guard: value})
+                        for order in ([2, 3, 1], [3, 1, 2])]
+            with ThreadPoolExecutor() as threads:
+                first = list(threads.map(self.reason, 2 * ["SetChain"], requests))
+            self.assertEqual(first.count(""), 1, first)
+            self.cluster.kill(COORDINATOR)
+            self.cluster.start(COORDINATOR)
+            self.assertEqual([not self.reason("SetChain", one) for one in requests],
+                             [not one for one in first])
+            self.reason("SetChain", pb.SetChainRequest())
+
+    def test_every_change_obeys_its_revision(self):
+        self.cluster.start(1, 2, 3)
+        wait_for("the cluster", lambda: [s.active for s in self.shards()] == [True])
+        revision = self.status().plan_revision
+        for method in pb.DESCRIPTOR.services_by_name["Admin"].methods:
+            if method.name not in ("CheckPlan", "Forecast", "Recover"):
+                request = getattr(pb, method.input_type.name)(if_revision=revision + 1)
+                self.assertEqual(self.reason(method.name, request), "REFUSAL_PLAN_CHANGED", method.name)
+        self.assertEqual(self.reason("Drain", pb.ServerRequest(server_id=1)), "REFUSAL_TOO_FEW_SERVERS")
+
+        def admin(*words, code=0):
+            return self.cluster.tool("admin", *words, *self.tls, "--token-file",
+                                     ACCESS / "admin.token", code=code)
+        for _ in range(2):
+            admin("replace-server", 3, 4, "--if-revision", revision)
+        self.assertIn(b"whale: reason: REFUSAL_PLAN_CHANGED\n",
+                      admin("cancel", "--if-revision", revision, code=2).stderr)
+        self.assertIn(b"server 3 stays in service", admin("cancel", "--wait").stdout)
+        admin("start-maintenance", 1, "--wait")
+        self.assertNotEqual(self.shards()[0].members[0], 1)
+        admin("end-maintenance", 1, "--wait")
+
+    def test_example_maintains_one_server_at_a_time_beside_a_second_copy(self):
+        self.cluster.start(1, 2, 3)
+        wait_for("the cluster", lambda: [s.active for s in self.shards()] == [True])
+        client = [*self.tls, "--token-file", ACCESS / "read-write.token"]
+        first, second = re.findall(r"```python\n(.*?)```", PAGE, re.S)
+        (WORK / "maintain.py").write_text(first[:first.index("\nrequest = ")] + second)
+        # The command asks this test to restart the server, and waits for that.
+        command = f'touch {self.directory}/asks-$0; while test -e {self.directory}/asks-$0; do sleep 0.1; done'
+        copies = [self.enterContext(subprocess.Popen(
+            [sys.executable, "maintain.py", self.address, "sh", "-c", command], cwd=WORK))
+            for _ in range(2)]
+        for copy in copies:
+            self.addCleanup(copy.kill)
+        for turn in range(6):
+            (asks,) = wait_for("a controller", lambda: list(self.directory.glob("asks-*")))
+            server, status = int(asks.name[-1]), self.status()
+            self.assertEqual((list(status.in_maintenance), list(status.not_whole)), ([server], []))
+            self.assertNotEqual(status.map.shards[0].members[0], server)
+            self.cluster.stop(server)
+            self.cluster.tool("put", "key", turn, *client)
+            self.cluster.start(server)
+            asks.unlink()
+        self.assertEqual([copy.wait(120) for copy in copies], [0, 0])
+        self.assertEqual(self.cluster.tool("get", "key", *client).stdout, b"5")
+
     def test_certificates_pass_the_strict_checks_of_newer_clients(self):
         dev = WORK / "dev"
         with DevCluster(WHALE, dev, PORT + 32, "--tls", "--dir", dev / "data", "--shards", 1):
@@ -143,6 +231,8 @@ class AdminApiTest(TestCase):
         page = (ROOT / "docs/reference/errors.md").read_text()
         for method in pb.DESCRIPTOR.services_by_name["Admin"].methods:
             self.assertIn(f"| `{method.name}` |", page)
+        for reason in pb.Refusal.keys()[1:]:
+            self.assertIn(f"`{reason}`", page)
 
     def test_reflection_describes_the_calls_to_callers_with_a_token(self):
         request = reflection.ServerReflectionRequest

@@ -16,7 +16,7 @@ namespace {
 
 using PlanRequest = proto::CheckPlanRequest;
 
-// A command that moves replicas. Its arguments are all numbers.
+// A command that moves replicas or primaries. Its arguments are all numbers.
 struct Simple {
   const char* words;
   const char* summary;
@@ -62,6 +62,18 @@ const std::vector<Simple>& SimpleCommands() {
        "Spreads all replicas over zones and servers",
        {},
        PlanRequest::kBalance},
+      {"start-maintenance",
+       "Moves all primaries off a server, which keeps its replicas",
+       {"SERVER"},
+       PlanRequest::kStartMaintenance},
+      {"end-maintenance",
+       "Lets a server have primaries again",
+       {"SERVER"},
+       PlanRequest::kEndMaintenance},
+      {"cancel",
+       "Lets the replicas that are moving stay where they were",
+       {},
+       PlanRequest::kCancelPlan},
   };
   return commands;
 }
@@ -92,6 +104,14 @@ absl::StatusOr<proto::AdminReply> SendSimple(
       plan->mutable_move_shard()->set_to_server_id(numbers[2]);
       plan->mutable_move_shard()->set_if_epoch(flags.if_epoch);
       return client.MoveShard(plan->move_shard(), timeout);
+    case PlanRequest::kStartMaintenance:
+      plan->mutable_start_maintenance()->set_server_id(numbers[0]);
+      return client.StartMaintenance(plan->start_maintenance(), timeout);
+    case PlanRequest::kEndMaintenance:
+      plan->mutable_end_maintenance()->set_server_id(numbers[0]);
+      return client.EndMaintenance(plan->end_maintenance(), timeout);
+    case PlanRequest::kCancelPlan:
+      return client.CancelPlan(*plan->mutable_cancel_plan(), timeout);
     default:
       plan->mutable_balance();
       return client.Balance(timeout);
@@ -109,17 +129,19 @@ int RunSimple(const Simple& simple, const SimpleFlags& flags) {
     numbers.push_back(static_cast<uint32_t>(*number));
   }
   const AdminFlags& common = flags.common;
-  const auto client = OpenCoordinators(common.cluster, common.security);
+  const auto client = OpenForChange(common);
   if (!client.ok()) return PrintError(client.status());
   WarnOfUnusedWaitFlags(common, flags.forecast.dry_run);
   WarnIfUnused(flags.forecast.json && !flags.forecast.dry_run, "json",
                "without --dry-run");
+  WarnIfUnused(flags.forecast.dry_run && common.if_revision != 0, "if-revision",
+               "with --dry-run");
   if (simple.forecast != nullptr) {
     proto::ForecastRequest request;
     (request.*simple.forecast)(numbers[0]);
     const absl::Status status =
         PrintForecast(request, flags.forecast, common.timeout, **client);
-    if (!status.ok()) return PrintError(WithCure(status));
+    if (!status.ok()) return PrintRefusal(status);
     if (flags.forecast.dry_run) return kExitOk;
   }
   PlanRequest plan;
@@ -161,7 +183,7 @@ void RunBy(absl::StatusOr<proto::AdminReply> (control::ClusterClient::*send)(
   auto flags = std::make_shared<AdminFlags>();
   AddAdminFlags(&command.options, flags.get());
   command.run = [flags, send] {
-    const auto client = OpenCoordinators(flags->cluster, flags->security);
+    const auto client = OpenForChange(*flags);
     if (!client.ok()) return PrintError(client.status());
     return FinishRequest((**client.*send)(flags->timeout), {}, *flags,
                          **client);
@@ -200,7 +222,7 @@ void RegisterRaiseVersion(Program& program) {
                           "refuse clients that do not speak the new version, "
                           "until the command runs without this flag");
   command.run = [flags, end_old_clients] {
-    const auto client = OpenCoordinators(flags->cluster, flags->security);
+    const auto client = OpenForChange(*flags);
     if (!client.ok()) return PrintError(client.status());
     proto::RaiseVersionRequest request;
     request.set_end_old_clients(*end_old_clients);

@@ -48,7 +48,7 @@ int RunSetChain(const ChainFlags& flags) {
   const absl::Status filled = FillChainRequest(flags, plan.mutable_set_chain());
   if (!filled.ok()) return PrintError(filled);
   const AdminFlags& common = flags.common;
-  const auto client = OpenCoordinators(common.cluster, common.security);
+  const auto client = OpenForChange(common);
   if (!client.ok()) return PrintError(client.status());
   WarnOfUnusedWaitFlags(common);
   const auto reply = (*client)->SetChain(plan.set_chain(), common.timeout);

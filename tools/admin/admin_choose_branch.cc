@@ -33,9 +33,7 @@ absl::Status ChooseBranch(const BranchFlags& flags) {
   request.set_shard(static_cast<uint32_t>(*shard));
   request.set_server_id(static_cast<uint32_t>(*server));
   request.set_confirm(flags.confirm);
-  WHALE_ASSIGN_OR_RETURN(
-      const auto client,
-      OpenCoordinators(flags.admin.cluster, flags.admin.security));
+  WHALE_ASSIGN_OR_RETURN(const auto client, OpenForChange(flags.admin));
   WHALE_ASSIGN_OR_RETURN(const proto::AdminReply reply,
                          client->ChooseBranch(request, flags.admin.timeout));
   const nlohmann::ordered_json json = {{"shard", *shard},
@@ -65,7 +63,7 @@ void RegisterChooseBranch(Program& program) {
                       "one that holds the branch to keep");
   command.run = [flags] {
     const absl::Status status = ChooseBranch(*flags);
-    return status.ok() ? kExitOk : PrintError(WithCure(status));
+    return status.ok() ? kExitOk : PrintRefusal(status);
   };
 }
 

@@ -24,12 +24,25 @@ struct AdminFlags {
   absl::Duration interval = absl::Seconds(1);
   SecurityFlags security;
   bool wait = false;
+  uint64_t if_revision = 0;
   const Options* options = nullptr;  // says which flags were given
 };
 
 void AddAdminFlags(Options* options, AdminFlags* flags);
 void AddWaitFlags(Options* options, AdminFlags* flags);
 void AddIfEpoch(Options* options, uint64_t* if_epoch);
+void AddIfRevision(Options* options, uint64_t* if_revision);
+
+// Returns a client whose changes obey --if-revision.
+template <typename Flags>
+auto OpenForChange(const Flags& flags) {
+  auto client = OpenCoordinators(flags.cluster, flags.security);
+  if (client.ok()) (*client)->RequireRevision(flags.if_revision);
+  return client;
+}
+
+// As PrintError, and adds the coordinator's reason for scripts, if it has one.
+int PrintRefusal(const absl::Status& status);
 
 // The argument SHARD, such as "0,2". Returns at least one, and none twice.
 absl::StatusOr<std::vector<uint32_t>> ParseShards(const std::string& text);

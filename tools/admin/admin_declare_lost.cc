@@ -34,6 +34,7 @@ struct LostFlags {
   std::vector<std::string> cluster = {"127.0.0.1:7400"};
   absl::Duration timeout = absl::Seconds(30);
   SecurityFlags security;
+  uint64_t if_revision = 0;
   std::string shard;
   bool confirm = false;
   bool keep_previous = false;
@@ -304,8 +305,7 @@ absl::Status DeclareLost(const LostFlags& flags) {
   if (flags.shard != "all") {
     WHALE_ASSIGN_OR_RETURN(shards, ParseShards(flags.shard));
   }
-  WHALE_ASSIGN_OR_RETURN(const auto client,
-                         OpenCoordinators(flags.cluster, flags.security));
+  WHALE_ASSIGN_OR_RETURN(const auto client, OpenForChange(flags));
   WHALE_ASSIGN_OR_RETURN(const proto::ClusterStatus status,
                          client->GetStatus(flags.timeout));
   if (shards.empty()) {
@@ -341,7 +341,7 @@ absl::Status DeclareLost(const LostFlags& flags) {
 
 int RunDeclareLost(const LostFlags& flags) {
   const absl::Status status = DeclareLost(flags);
-  return status.ok() ? kExitOk : PrintError(WithCure(status));
+  return status.ok() ? kExitOk : PrintRefusal(status);
 }
 
 }  // namespace
@@ -361,6 +361,7 @@ void RegisterDeclareLost(Program& program) {
   options.AddDuration("timeout", &flags->timeout,
                       "time to wait for each reply");
   AddSecurityFlags(&options, &flags->security);
+  AddIfRevision(&options, &flags->if_revision);
   options.AddFlag("confirm", &flags->confirm, "declare them lost, permanently");
   options.AddFlag("keep-previous", &flags->keep_previous,
                   "give the keys their previous values instead, even if that "

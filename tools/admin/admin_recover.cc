@@ -119,7 +119,7 @@ int RunRecover(const RecoverFlags& flags) {
   WarnIfUnused(flags.accept_loss && !flags.confirm, "accept-loss",
                "without --confirm");
   const absl::StatusOr<proto::RecoverReply> reply = RecoverStore(flags);
-  if (!reply.ok()) return PrintError(WithCure(reply.status()));
+  if (!reply.ok()) return PrintRefusal(reply.status());
   Print(flags.json ? RecoveryJson(*reply) : RecoveryText(*reply));
   return kExitOk;
 }

@@ -45,7 +45,7 @@ int RunSetReplicas(const ReplicasFlags& flags) {
   *plan.mutable_set_replicas() = flags.request;
   plan.mutable_set_replicas()->set_replicas(static_cast<uint32_t>(*replicas));
   const AdminFlags& common = flags.common;
-  const auto client = OpenCoordinators(common.cluster, common.security);
+  const auto client = OpenForChange(common);
   if (!client.ok()) return PrintError(client.status());
   WarnOfUnusedWaitFlags(common, flags.forecast.dry_run);
   WarnIfUnused(flags.forecast.json && !flags.forecast.dry_run, "json",
@@ -55,7 +55,7 @@ int RunSetReplicas(const ReplicasFlags& flags) {
   *forecast.mutable_set_replicas() = plan.set_replicas();
   const absl::Status status =
       PrintForecast(forecast, flags.forecast, common.timeout, **client);
-  if (!status.ok()) return PrintError(WithCure(status));
+  if (!status.ok()) return PrintRefusal(status);
   if (flags.forecast.dry_run) return kExitOk;
 
   const auto reply =

@@ -126,7 +126,7 @@ void RegisterTrustStore(Program& program) {
   command.run = [flags, list] {
     const auto shards = ParseShards(*list);
     if (!shards.ok()) return PrintError(shards.status());
-    const auto client = OpenCoordinators(flags->cluster, flags->security);
+    const auto client = OpenForChange(*flags);
     if (!client.ok()) return PrintError(client.status());
     proto::TrustStoreRequest request;
     request.mutable_shards()->Add(shards->begin(), shards->end());

@@ -46,8 +46,7 @@ absl::Status SplitShards(const SplitFlags& flags) {
   if (flags.cancel == (flags.shards != 0)) {
     return absl::InvalidArgumentError("give either --shards N or --cancel");
   }
-  WHALE_ASSIGN_OR_RETURN(const auto client,
-                         OpenCoordinators(flags.cluster, flags.security));
+  WHALE_ASSIGN_OR_RETURN(const auto client, OpenForChange(flags));
   if (flags.cancel && flags.dry_run) {
     return absl::InvalidArgumentError(
         "--dry-run is for --shards N; nothing was canceled");
@@ -107,7 +106,7 @@ void RegisterSplit(Program& program) {
   options.AddFlag("json", &flags->json, "print JSON, one object a line");
   command.run = [flags] {
     const absl::Status status = SplitShards(*flags);
-    return status.ok() ? kExitOk : PrintError(WithCure(status));
+    return status.ok() ? kExitOk : PrintRefusal(status);
   };
 }
 

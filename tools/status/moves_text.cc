@@ -111,6 +111,10 @@ std::string MovesText(const proto::ClusterStatus& status) {
     absl::StrAppend(&text, "being emptied: server ",
                     absl::StrJoin(status.draining(), ", "), "\n");
   }
+  if (!status.in_maintenance().empty()) {
+    absl::StrAppend(&text, "in maintenance: server ",
+                    absl::StrJoin(status.in_maintenance(), ", "), "\n");
+  }
   if (!status.drained().empty()) {
     absl::StrAppend(&text, "drained: server ",
                     absl::StrJoin(status.drained(), ", "), "\n");

@@ -12,6 +12,7 @@
 #include "control/core/members/member_health.h"
 #include "control/core/members/membership.h"
 #include "control/core/state/next_policy.h"
+#include "control/core/state/shard_plan.h"
 #include "control/core/view/peer_leases.h"
 #include "proto/shard_counts.h"
 
@@ -97,8 +98,15 @@ std::optional<std::string> WhyChange(const ShardView& view) {
   if (state.damaged_since_ns != 0) return WhyReplaceDamaged(view);
   if (auto why = WhyMembersChange(view)) return why;
   if (auto why = WhyReorder(view)) return why;
-  if (state.wanted_primary == 0) return std::nullopt;
-  return absl::StrCat("server ", state.wanted_primary, " is to lead it");
+  if (state.wanted_primary != 0) {
+    return absl::StrCat("server ", state.wanted_primary, " is to lead it");
+  }
+  // The request has needed no change, or its plan was canceled. Without a new
+  // epoch, no further request with `if_epoch` would be accepted.
+  if (IsEpochClaimed(view.stored()) && !HasPlanUnderWay(view.stored())) {
+    return "a request has required its epoch";
+  }
+  return std::nullopt;
 }
 
 }  // namespace whale::control

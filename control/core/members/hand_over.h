@@ -31,9 +31,9 @@ bool NeedsStopping(const ShardView& view, const ServerState& server);
 // shard.
 bool TakesOver(const ShardView& view, uint32_t server);
 
-// A primary that stops or is to leave stays if nobody else has all values, and
-// under load nobody ever would. Then `next` makes all backups mirrors, for one
-// epoch.
+// A primary that stops, is to leave or is in maintenance stays if nobody else
+// has all values, and under load nobody ever would. Then `next` makes all
+// backups mirrors, for one epoch.
 void MirrorAllIfPrimaryStays(const Change& change, proto::StoredShard* next);
 
 // Returns true during that epoch. The change that removes the primary ends it.

@@ -12,6 +12,7 @@
 #include "control/core/plan/balance.h"
 #include "control/core/state/server_list.h"
 #include "control/core/view/dead_servers.h"
+#include "proto/refusal.h"
 
 namespace whale::control {
 namespace {
@@ -58,10 +59,11 @@ absl::Status CompletePlan(const ClusterView& cluster,
   EvacuateAround(dead, plan);
   const std::optional<uint32_t> left = ShardToEvacuate(cluster.wanted, *plan);
   if (!left) return absl::OkStatus();
-  return absl::FailedPreconditionError(absl::StrCat(
-      "no running server can take shard ", *left, ": start the unreachable ",
+  return proto::Refuse(
+      proto::REFUSAL_SERVER_UNREACHABLE, "no running server can take shard ",
+      *left, ": start the unreachable ",
       dead.size() == 1 ? "server " : "servers ", absl::StrJoin(dead, ", "),
-      ", or name a new one with replace-server"));
+      ", or name a new one with replace-server");
 }
 
 }  // namespace whale::control

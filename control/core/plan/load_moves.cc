@@ -5,6 +5,7 @@
 
 #include "common/status_macros.h"
 #include "control/core/plan/plans.h"
+#include "control/core/state/maintenance.h"
 
 namespace whale::control {
 namespace {
@@ -24,7 +25,9 @@ std::vector<LoadMove> MovesFrom(uint32_t hot, const LoadRates& rates,
     }
     for (const auto& [id, to] : rates) {
       const bool is_member = to.shards.contains(number);
-      if (id == hot || (is_member && shard.members(0) != hot)) continue;
+      if (id == hot || (is_member && shard.members(0) != hot) ||
+          IsInMaintenance(state, id))
+        continue;
       // Two members exchange their roles.
       const double moved = part - (is_member ? to.shards.at(number) : 0);
       const double predicted = std::max(from.busy - moved, to.busy + moved);

@@ -22,7 +22,8 @@ struct Move {
 // The changes of primaries, at most one for each shard, that spread primaries
 // evenly over the servers or, with `primaries_on` not 0, bring them to that
 // server; none: they are where they should be. A primary that was chosen by
-// load (load_balancer.h) leads regardless of the counts.
+// load (load_balancer.h) leads regardless of the counts. Servers in maintenance
+// lose their primaries, also those of fixed chains.
 std::vector<Move> MovesToSpread(const proto::StoredState& stored,
                                 uint32_t primaries_on);
 

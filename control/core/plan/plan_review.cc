@@ -15,6 +15,7 @@
 #include "control/core/state/zones.h"
 #include "control/core/view/dead_servers.h"
 #include "control/core/view/volume_rules.h"
+#include "proto/refusal.h"
 
 namespace whale::control {
 namespace {
@@ -31,6 +32,11 @@ std::vector<MovedReplica> MovedBy(const proto::StoredState& plan,
     const ServerList& old = before.shards(s).placed();
     // For set-replicas, a complete replica counts more than its zone.
     if (old.size() != plan.shards(s).placed_size()) continue;
+    // A move that is taken back leaves the replicas where they are.
+    if (std::ranges::is_permutation(before.shards(s).placed_before(),
+                                    plan.shards(s).placed())) {
+      continue;
+    }
     for (const uint32_t id : plan.shards(s).placed()) {
       if (!Contains(old, id)) moved.push_back({&plan.shards(s), id});
     }
@@ -77,12 +83,41 @@ absl::Status CheckZones(const ClusterView& cluster,
         *std::ranges::find_if(move.shard->placed(), [&](uint32_t other) {
           return other != move.to && zones.Same(other, move.to);
         });
-    return absl::FailedPreconditionError(absl::StrCat(
-        "server ", move.to, " is in the same zone as server ", neighbour,
+    return proto::Refuse(
+        proto::REFUSAL_SHARED_ZONE, "server ", move.to,
+        " is in the same zone as server ", neighbour,
         ", which also holds shard ", move.shard->shard(),
-        ", and both may fail together; the better place is server ", better));
+        ", and both may fail together; the better place is server ", better);
   }
   return absl::OkStatus();
+}
+
+std::vector<uint32_t> ChangedChains(const proto::StoredState& before,
+                                    const proto::StoredState& plan) {
+  std::vector<uint32_t> shards;
+  for (int s = 0; s < std::min(before.shards_size(), plan.shards_size()); ++s) {
+    const ServerList& old = before.shards(s).fixed_chain();
+    const ServerList& next = plan.shards(s).fixed_chain();
+    if (!old.empty() && !next.empty() && !std::ranges::equal(old, next) &&
+        !std::ranges::equal(before.shards(s).placed(),
+                            plan.shards(s).placed())) {
+      shards.push_back(static_cast<uint32_t>(s));
+    }
+  }
+  return shards;
+}
+
+std::string NotesOfChains(const proto::StoredState& before,
+                          const proto::StoredState& plan) {
+  std::string notes;
+  for (const uint32_t shard : ChangedChains(before, plan)) {
+    const auto s = static_cast<int>(shard);
+    absl::StrAppend(&notes, "\nthe fixed chain of shard ", shard,
+                    " changes from ",
+                    absl::StrJoin(before.shards(s).fixed_chain(), ","), " to ",
+                    absl::StrJoin(plan.shards(s).fixed_chain(), ","));
+  }
+  return notes;
 }
 
 absl::StatusOr<std::string> ReviewPlan(const ClusterView& cluster,
@@ -90,14 +125,16 @@ absl::StatusOr<std::string> ReviewPlan(const ClusterView& cluster,
   WHALE_RETURN_IF_ERROR(CheckZones(cluster, *plan));
   WHALE_RETURN_IF_ERROR(CompletePlan(cluster, plan));
   const proto::StoredState& before = cluster.wanted;
-  WHALE_RETURN_IF_ERROR(
-      CheckPlanWithVolumes(before, *plan, cluster.registry.servers()));
-  WHALE_RETURN_IF_ERROR(CheckPlanFits(before, *plan, cluster.registry));
+  WHALE_RETURN_IF_ERROR(proto::WithRefusal(
+      proto::REFUSAL_SETTING_CONFLICT,
+      CheckPlanWithVolumes(before, *plan, cluster.registry.servers())));
+  WHALE_RETURN_IF_ERROR(proto::WithRefusal(
+      proto::REFUSAL_NO_SPACE, CheckPlanFits(before, *plan, cluster.registry)));
   for (int s = 0; s < std::min(before.shards_size(), plan->shards_size());
        ++s) {
     UpdateOutgoing(before.shards(s), plan->mutable_shards(s));
   }
-  return NotesOfDeadServers(cluster, *plan);
+  return NotesOfChains(before, *plan) + NotesOfDeadServers(cluster, *plan);
 }
 
 }  // namespace whale::control

@@ -4,7 +4,9 @@
 #ifndef WHALE_CONTROL_CORE_PLAN_PLAN_REVIEW_H_
 #define WHALE_CONTROL_CORE_PLAN_PLAN_REVIEW_H_
 
+#include <cstdint>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -19,9 +21,16 @@ namespace whale::control {
 absl::Status CheckZones(const ClusterView& cluster,
                         const proto::StoredState& plan);
 
+// Returns the shards in whose fixed chains the moves of `plan` replace servers.
+std::vector<uint32_t> ChangedChains(const proto::StoredState& before,
+                                    const proto::StoredState& plan);
+// The same as lines to append to a reply.
+std::string NotesOfChains(const proto::StoredState& before,
+                          const proto::StoredState& plan);
+
 // Completes and checks what a request has made of `cluster.wanted`. Returns
-// lines to append to the reply, about unreachable servers. Errors: as
-// CheckZones, CompletePlan, CheckPlanWithVolumes and CheckPlanFits.
+// lines to append to the reply, about fixed chains and unreachable servers.
+// Errors: as CheckZones, CompletePlan, CheckPlanWithVolumes and CheckPlanFits.
 absl::StatusOr<std::string> ReviewPlan(const ClusterView& cluster,
                                        proto::StoredState* plan);
 

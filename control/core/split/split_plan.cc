@@ -15,6 +15,7 @@
 #include "control/core/state/zones.h"
 #include "control/core/view/cluster_version.h"
 #include "logstore/pool_shares.h"
+#include "proto/refusal.h"
 #include "proto/shard_counts.h"
 
 namespace whale::control {
@@ -128,10 +129,11 @@ absl::Status CheckFormat(const proto::StoredState& state) {
   if (logstore::AreaFitsSegment(state.segment_bytes(), state.ring_slots())) {
     return absl::OkStatus();
   }
-  return absl::FailedPreconditionError(absl::StrCat(
-      "the metadata rings of a new shard (", state.ring_slots(),
-      " slots each) do not fit into a segment of ", state.segment_bytes(),
-      " bytes: restore a backup into a new cluster with more shards"));
+  return proto::Refuse(
+      proto::REFUSAL_LIMIT, "the metadata rings of a new shard (",
+      state.ring_slots(), " slots each) do not fit into a segment of ",
+      state.segment_bytes(),
+      " bytes: restore a backup into a new cluster with more shards");
 }
 
 absl::Status CheckConsent(const proto::SplitRequest& request,
@@ -139,7 +141,8 @@ absl::Status CheckConsent(const proto::SplitRequest& request,
   if (state.shard_count() > 1 || request.end_atomicity()) {
     return absl::OkStatus();
   }
-  return absl::FailedPreconditionError(absl::StrCat(
+  return proto::Refuse(
+      proto::REFUSAL_NEEDS_CONSENT,
       "this cluster has one shard, so any keys can be used together, and a "
       "split ends that for good. Afterwards, batches, transactions, scripts "
       "and commands such as MGET, MSET and RENAME are refused (CROSSSLOT) ",
@@ -149,7 +152,7 @@ absl::Status CheckConsent(const proto::SplitRequest& request,
       ". That includes redis-py's default pipeline. Redis pipelines across "
       "such groups also become much slower, because each write waits for the "
       "commit of the one before, unless the gateways have --pipeline-order "
-      "group. Add --end-atomicity to accept that"));
+      "group. Add --end-atomicity to accept that");
 }
 
 }  // namespace
@@ -190,10 +193,10 @@ absl::StatusOr<std::string> PlanSplit(const proto::SplitRequest& request,
     if (shards == target) {
       return absl::StrCat("the split to ", target, " shards is under way");
     }
-    return absl::FailedPreconditionError(absl::StrCat(
-        "a split to ", target,
+    return proto::Refuse(
+        proto::REFUSAL_PLAN_UNDER_WAY, "a split to ", target,
         " shards is under way: wait for it, or run `whale admin split "
-        "--cancel`"));
+        "--cancel`");
   }
   if (shards == state->shard_count()) {
     return absl::StrCat("the cluster has ", shards, " shards already");
@@ -203,7 +206,7 @@ absl::StatusOr<std::string> PlanSplit(const proto::SplitRequest& request,
   // Servers that are too few stay so: nobody should repeat the request.
   const absl::Status space = CheckSpaceForAll(cluster, shards);
   if (absl::IsUnavailable(space)) {
-    return absl::FailedPreconditionError(space.message());
+    return proto::Refuse(proto::REFUSAL_TOO_FEW_SERVERS, space.message());
   }
   WHALE_RETURN_IF_ERROR(space);
   WHALE_RETURN_IF_ERROR(CheckConsent(request, *state));

@@ -246,6 +246,18 @@ bool AsksForOneReplica(const proto::SetPolicyRequest& request) {
   return request.policy().min_replicas() == 1 && NamesMinReplicas(request);
 }
 
+bool IsPlannedForAll(const proto::SetPolicyRequest& request,
+                     const proto::StoredState& state) {
+  return std::ranges::all_of(state.shards(), [&](const auto& shard) {
+    // The request also gives a consent, which the policy does not show.
+    const bool lacks_consent = AsksForOneReplica(request) &&
+                               shard.epoch() == request.if_epoch() &&
+                               shard.consent_epoch() != shard.epoch();
+    return !NamesShard(request, shard.shard()) ||
+           (!lacks_consent && IsPlanned(request, shard, state).value_or(false));
+  });
+}
+
 }  // namespace
 
 bool NamesMinReplicas(const proto::SetPolicyRequest& request) {
@@ -286,7 +298,12 @@ absl::StatusOr<std::string> PlanPolicy(const proto::SetPolicyRequest& request,
   }
   for (proto::StoredShard& shard : *next.mutable_shards()) {
     if (!NamesShard(request, shard.shard())) continue;
-    WHALE_RETURN_IF_ERROR(CheckEpoch(shard, request.if_epoch()));
+    if (const absl::Status claim = ClaimEpoch(request.if_epoch(), &shard);
+        !claim.ok()) {
+      // The retry of an accepted request finds its own claim, or a later epoch.
+      if (IsPlannedForAll(request, *state)) return "the policy is accepted";
+      return claim;
+    }
     WHALE_ASSIGN_OR_RETURN(const proto::Policy policy,
                            Requested(request, PlannedPolicy(shard), *state));
     if (AsksForOneReplica(request)) shard.set_consent_epoch(shard.epoch());

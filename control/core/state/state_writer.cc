@@ -17,7 +17,7 @@ std::string StateWriter::WhyPending() const {
 }
 
 std::optional<StoreState> StateWriter::Write(int64_t now_ns) {
-  if (!changed_ || is_writing()) return std::nullopt;
+  if (!changed_ || is_writing() || is_held_) return std::nullopt;
   const uint64_t expected = stored_revision();
   wanted_.set_revision(expected + 1);
   if (stored_ && !is_replaced_) CheckSuccessor(*stored_, wanted_);

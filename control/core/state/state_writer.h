@@ -47,6 +47,9 @@ class StateWriter {
     is_replaced_ = true;
   }
 
+  // No write begins while it is held, so several edits are stored together.
+  void Hold(bool is_held) { is_held_ = is_held; }
+
   // 0: nothing is stored.
   uint64_t stored_revision() const { return stored_ ? stored_->revision() : 0; }
   // The first revision that has all that is wanted now.
@@ -85,6 +88,7 @@ class StateWriter {
   std::optional<proto::StoredState> in_flight_;
   bool changed_ = false;  // `wanted_`, since the last write began
   bool is_replaced_ = false;
+  bool is_held_ = false;
   bool failed_ = false;     // `in_flight_` has to be tried again
   int64_t attempt_ns_ = 0;  // when `in_flight_` was last sent
   std::string trouble_;

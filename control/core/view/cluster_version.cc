@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "proto/refusal.h"
 
 namespace whale::control {
 namespace {
@@ -39,11 +40,11 @@ absl::Status CheckAllAreThere(const ClusterView& cluster) {
     const std::string away = cluster.registry.WhyAway(
         server.server_id(), cluster.silence_ns, cluster.now_ns);
     if (away.empty()) continue;
-    return absl::FailedPreconditionError(absl::StrCat(
-        away,
+    return proto::Refuse(
+        proto::REFUSAL_SERVER_UNREACHABLE, away,
         ", so nobody knows whether it speaks the next version: start it, "
         "or remove it with `whale admin remove-server ",
-        server.server_id(), "`"));
+        server.server_id(), "`");
   }
   return absl::OkStatus();
 }
@@ -116,9 +117,9 @@ absl::StatusOr<std::string> PlanVersion(
   for (const Speaker& speaker : speakers) {
     if (speaker.versions.newest <= present) behind.push_back(speaker.name);
   }
-  return absl::FailedPreconditionError(absl::StrCat(
-      "version ", wanted, " is not spoken by ", absl::StrJoin(behind, ", "),
-      ": upgrade all servers and coordinators first"));
+  return proto::Refuse(proto::REFUSAL_UPGRADE_UNFINISHED, "version ", wanted,
+                       " is not spoken by ", absl::StrJoin(behind, ", "),
+                       ": upgrade all servers and coordinators first");
 }
 
 std::string PlanOldClients(bool end_old_clients, proto::StoredState* state) {

@@ -77,6 +77,7 @@ export function showServers(list, status, rates) {
       plan: status.removing.includes(server.server) ? 'leaving' :
           status.drained.includes(server.server)    ? 'drained' :
           status.draining.includes(server.server)   ? 'draining' :
+          status.in_maintenance?.includes(server.server) ? 'maintenance' :
                                                       '',
     };
   }), (item) => item.server.server, createServer);
