@@ -19,6 +19,10 @@
 
 namespace whale::logstore {
 
+// Returns `bytes`, which are those of a log from `from` on, with zeros in place
+// of all but the headers of records. They may begin and end anywhere.
+std::string HeadersOnly(std::string_view bytes, Lsn from);
+
 class FilteredLog {
  public:
   // One read looks at the records that begin in so many bytes of one segment.
@@ -29,6 +33,7 @@ class FilteredLog {
     std::string_view filter;
     Lsn from;
     Lsn committed;
+    bool keys_only = false;
   };
 
   // `log` outlives it.
@@ -38,7 +43,9 @@ class FilteredLog {
   // true if it has all that is committed, and can still grow.
   bool SkipAll(const Read& read, LogGap* gap);
   // Returns records and gaps, or an empty string if nothing can be left out.
-  // `gap`: as above.
+  // With `keys_only`, it returns stubs and gaps, or an empty string if the
+  // first record is not intact. A first stub that is too long is cut off at
+  // `max_bytes`. `gap`: as above.
   std::string Collect(const Read& read, LogGap gap, uint64_t max_bytes);
 
  private:

@@ -1,4 +1,4 @@
-// Filters of log reads, and the gaps that they leave in replies
+// Filters of log reads, and the gaps and stubs that they leave in replies
 // (docs/internals/requests.md, section 18).
 //
 // A filter is a list of key prefixes, each after one byte with its length. It
@@ -64,6 +64,31 @@ struct LogGap {
 static_assert(sizeof(LogGap) == sizeof(RecordHeader));
 static_assert(offsetof(LogGap, type) == offsetof(RecordHeader, type));
 static_assert(offsetof(LogGap, lsn) == offsetof(RecordHeader, lsn));
+
+// Stands in a reply for a record without its value. The record's header follows
+// it, and then its key, which is padded like a record. After the head of a
+// batch, each member follows in the same form. It is never stored.
+struct LogStub {
+  static constexpr uint8_t kType = 254;
+
+  // The step from a header inside a stub to the next one.
+  static uint64_t StepOf(const RecordHeader& header) {
+    return RecordBytes(IsKeyed(header) ? header.key_bytes : 0, 0);
+  }
+  // REQUIRES: `stub` has the bytes of a whole stub.
+  static uint32_t ChecksumOf(std::string_view stub) {
+    stub.remove_prefix(sizeof(checksum));
+    return ExtendCrc32c(0, stub.data(), stub.size());
+  }
+
+  uint32_t checksum = 0;
+  uint16_t zero16 = 0;
+  uint8_t type = kType;
+  uint8_t zero8 = 0;
+  uint64_t length_bytes = 0;  // with all that follows
+};
+static_assert(sizeof(LogStub) == kRecordAlignment);
+static_assert(offsetof(LogStub, type) == offsetof(RecordHeader, type));
 
 }  // namespace whale::logstore
 

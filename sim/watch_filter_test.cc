@@ -26,6 +26,7 @@ class FilteredWatchTest : public ClusterTest {
   struct Watching {
     std::string prefix;
     std::shared_ptr<client::Watcher> watcher;
+    bool keys_only = false;
     Changes expected = {};
     Changes seen = {};
   };
@@ -43,10 +44,13 @@ class FilteredWatchTest : public ClusterTest {
     reads_ = std::make_unique<client::SharedReads>(reader_->core(), &waits_,
                                                    10 * kSecond);
   }
-  void Watch(const std::string& prefix) {
-    watches_.push_back({prefix, std::make_shared<client::Watcher>(
-                                    reader_->core(), reads_.get(),
-                                    WatchOptions{.prefix = prefix})});
+  void Watch(const std::string& prefix, bool keys_only = false) {
+    watches_.push_back(
+        {prefix,
+         std::make_shared<client::Watcher>(
+             reader_->core(), reads_.get(),
+             WatchOptions{.prefix = prefix, .keys_only = keys_only}),
+         keys_only});
     Watching* const watch = &watches_.back();
     watch->watcher->Begin([=, this](const absl::Status&) { Take(watch); });
     reader_->Wake();
@@ -64,7 +68,8 @@ class FilteredWatchTest : public ClusterTest {
   }
   void Expect(const std::string& key, size_t bytes) {
     for (Watching& watch : watches_) {
-      if (key.starts_with(watch.prefix)) watch.expected[key].push_back(bytes);
+      if (!key.starts_with(watch.prefix)) continue;
+      watch.expected[key].push_back(watch.keys_only ? 0 : bytes);
     }
   }
   void Write(const std::vector<std::string>& keys, size_t bytes) {
@@ -143,10 +148,35 @@ TEST_F(FilteredWatchTest, AnyMemberOfABatchMatches) {
   ExpectAllSeen();
 }
 
+TEST_F(FilteredWatchTest, WatchOfKeysBringsNoValuesToItsClient) {
+  Begin();
+  Watch("small/");
+  Watch("oth", /*keys_only=*/true);
+  // A stub has 80 bytes, and its record has more than 1000.
+  EXPECT_LT(BytesForOtherKeys(), 100'000U);
+}
+
+TEST_F(FilteredWatchTest, KeysOfABatchMayExceedAMessage) {
+  Begin();
+  Watch("", /*keys_only=*/true);
+  client::BatchRequest batch;
+  for (int i = 0; i < 60; ++i) {
+    const std::string key = absl::StrCat(std::string(200, 'k'), i);
+    batch.Write({.type = OperationType::kPut, .key = key, .value = "v"});
+    Expect(key, 1);
+  }
+  client_->core()->SubmitBatch(batch, false, kSecond,
+                               [](const client::OperationResult&) {});
+  client_->Wake();
+  ExpectAllSeen();
+}
+
 TEST_F(FilteredWatchTest, NoChangeIsSkippedInSplitsAndFailovers) {
   Begin();
   Watch("1/");
   Watch("3/1");
+  Watch("1/", /*keys_only=*/true);
+  Watch("", /*keys_only=*/true);
   WriteMix();
   ExpectAllSeen();
   proto::SplitRequest split;

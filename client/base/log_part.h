@@ -5,12 +5,14 @@
 #ifndef WHALE_CLIENT_BASE_LOG_PART_H_
 #define WHALE_CLIENT_BASE_LOG_PART_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string_view>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "logstore/record.h"
 #include "proto/control.pb.h"
 
@@ -37,6 +39,9 @@ class LogPart {
   void EndAt(const proto::Handover* handover) {
     if (handover != nullptr) end_ = handover->parent_lsn();
   }
+  // The read had wire::kKeysOnly. Then a visited record may have no value after
+  // its key, whatever its header says.
+  void AllowStubs() { allows_stubs_ = true; }
   bool has_reached_handover() const { return next_ >= end_; }
 
   // Calls `visit` for each put and delete of the answer, in the order of their
@@ -62,12 +67,18 @@ class LogPart {
  private:
   // Returns false if `header` is no valid gap (logstore/log_filter.h).
   bool PassGap(const logstore::RecordHeader& header, bool is_first);
+  // Takes the stub at the front of `bytes`, unless it is cut off or after the
+  // part's end. Returns its length then, and otherwise 0.
+  absl::StatusOr<size_t> PassStub(
+      std::string_view bytes, bool is_first,
+      absl::FunctionRef<void(const logstore::RecordHeader&)> take);
 
   std::optional<logstore::RecordHeader> last_, last_write_;
   uint64_t next_;
   const uint64_t committed_;
   uint64_t end_ = UINT64_MAX;
   uint64_t needed_bytes_ = 0;
+  bool allows_stubs_ = false;
 };
 
 }  // namespace whale::client

@@ -25,9 +25,11 @@ absl::StatusOr<std::unique_ptr<whale_watch>> NewWatch(whale_client* client,
                                                       size_t prefix_bytes,
                                                       uint32_t flags,
                                                       const char* position) {
-  if ((flags & ~uint32_t{WHALE_WITH_RESERVED | WHALE_WITH_EXPIRY}) != 0) {
+  if ((flags & ~uint32_t{WHALE_WITH_RESERVED | WHALE_WITH_EXPIRY |
+                         WHALE_KEYS_ONLY}) != 0) {
     return absl::InvalidArgumentError(
-        "the flags for a watch are WHALE_WITH_RESERVED and WHALE_WITH_EXPIRY");
+        "the flags for a watch are WHALE_WITH_RESERVED, WHALE_WITH_EXPIRY and "
+        "WHALE_KEYS_ONLY");
   }
   if ((prefix == nullptr && prefix_bytes != 0) || prefix_bytes > kMaxKeyBytes) {
     return absl::InvalidArgumentError(
@@ -38,7 +40,8 @@ absl::StatusOr<std::unique_ptr<whale_watch>> NewWatch(whale_client* client,
       .prefix = std::string(bytes),
       .with_reserved = (flags & WHALE_WITH_RESERVED) != 0,
       .position = position == nullptr ? "" : position,
-      .with_expiry = (flags & WHALE_WITH_EXPIRY) != 0};
+      .with_expiry = (flags & WHALE_WITH_EXPIRY) != 0,
+      .keys_only = (flags & WHALE_KEYS_ONLY) != 0};
   return std::make_unique<whale_watch>(
       whale_watch{client, std::make_shared<Watch>(client->driven, options)});
 }

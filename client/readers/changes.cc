@@ -33,7 +33,7 @@ void ChangeCollector::Add(const logstore::RecordHeader& record) {
   Change& change = changes.emplace_back(
       Change{.key = std::string(key), .version = logstore::VersionOf(record)});
   if (logstore::IsTombstone(record)) return;
-  change.value = std::string(logstore::ValueOf(record));
+  change.value = keys_only ? "" : std::string(logstore::ValueOf(record));
   change.typed = logstore::IsTyped(record);
   if (const uint64_t expiry = logstore::ExpiryOf(record); expiry != 0) {
     change.expires = absl::FromUnixMillis(

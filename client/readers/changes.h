@@ -23,6 +23,8 @@ struct ChangeCollector {
 
   std::string_view prefix = {};
   bool with_reserved = false;
+  bool keys_only =
+      false;              // records may have no values, and puts get empty ones
   uint64_t shard_ms = 0;  // the shard's clock at the reply
   std::vector<Change> changes = {};
   uint64_t last_batch = 0;  // the head of the last change's batch

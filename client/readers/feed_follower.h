@@ -41,6 +41,7 @@ class FeedFollower {
     bool may_wait = false;       // the feed was at its end
     bool may_be_shared = false;  // the reply to an earlier equal read will do
     bool may_be_filtered = false;
+    bool keys_only = false;  // the caller sets it, if it needs no values
   };
   // The records of a reply. They point into it.
   struct Parsed {
@@ -55,6 +56,7 @@ class FeedFollower {
     int64_t now_ns = 0;
     // Followers that share the reply keep their common work here.
     std::optional<Parsed>* parsed = nullptr;
+    bool keys_only = false;  // as in the Read; visit no value then
   };
   struct Progress {
     bool has_moved = false;     // the next read is another one

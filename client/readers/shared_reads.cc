@@ -13,11 +13,21 @@ namespace {
 constexpr size_t kManyWatches = 8;
 constexpr int64_t kIdleWatchPauseNs = 2'000'000;
 
+// Reads that may not be filtered look for the header of a certain record.
+uint8_t FlagsOf(const FeedFollower::Read& read) {
+  if (!read.keys_only) return 0;
+  return read.may_be_filtered ? wire::kKeysOnly : wire::kHeadersOnly;
+}
+
 }  // namespace
 
 void SharedReads::Read(const FeedFollower::Read& read, Done done) {
-  const Key key{read.shard, read.from, read.max_bytes, filter_.Generation(),
-                read.may_be_shared ? 0 : ++lone_reads_};
+  const Key key{read.shard,
+                read.from,
+                read.max_bytes,
+                filter(read.keys_only).Generation(),
+                read.may_be_shared ? 0 : ++lone_reads_,
+                read.keys_only};
   Group& group = groups_[key];
   group.members.push_back(std::move(done));
   if (group.members.size() > 1) return;
@@ -38,7 +48,9 @@ void SharedReads::Send(const Key& key) {
         OnReply(key, result, sent_ns);
       },
       waits ? wire::kMaxLogWaitMs : 0,
-      read.may_be_filtered ? filter_.Current() : std::string_view());
+      read.may_be_filtered ? filter(read.keys_only).Current()
+                           : std::string_view(),
+      FlagsOf(read));
 }
 
 void SharedReads::OnReply(const Key& key, const OperationResult& result,
@@ -50,7 +62,8 @@ void SharedReads::OnReply(const Key& key, const OperationResult& result,
                                   .map = core_->map(),
                                   .source = core_->SourceOf(shard),
                                   .now_ns = core_->NowNs(),
-                                  .parsed = &parsed};
+                                  .parsed = &parsed,
+                                  .keys_only = group.read.keys_only};
   ++gates_[shard].holds;
   bool is_busy = false;
   for (Done& done : group.members) is_busy |= done(reply, sent_ns);

@@ -29,17 +29,21 @@ class SharedReads {
   SharedReads(Core* core, LogWaits* waits, int64_t timeout_ns)
       : core_(core), waits_(waits), timeout_ns_(timeout_ns) {}
 
-  // Replies may leave out the keys of other prefixes than these.
-  WatchFilter& filter() { return filter_; }
+  // Replies may leave out the keys of other prefixes than these. Reads without
+  // values have their own, so that their prefixes bring no values to others.
+  WatchFilter& filter(bool keys_only = false) {
+    return keys_only ? keys_filter_ : filter_;
+  }
   int64_t timeout_ns() const { return timeout_ns_; }
 
   // `done` runs once, inside Core::Step.
   void Read(const FeedFollower::Read& read, Done done);
 
  private:
-  // Shard, position, max bytes, the filter's generation, and a number unless
-  // the read may be shared.
-  using Key = std::tuple<uint32_t, uint64_t, uint64_t, uint64_t, uint64_t>;
+  // Shard, position, max bytes, the filter's generation, a number unless
+  // the read may be shared, and whether it is for keys only.
+  using Key =
+      std::tuple<uint32_t, uint64_t, uint64_t, uint64_t, uint64_t, bool>;
   struct Group {
     FeedFollower::Read read;
     std::vector<Done> members;
@@ -58,6 +62,7 @@ class SharedReads {
   LogWaits* const waits_;
   const int64_t timeout_ns_;
   WatchFilter filter_;
+  WatchFilter keys_filter_;
   uint64_t lone_reads_ = 0;
   std::map<Key, Group> groups_;
   std::map<uint32_t, Gate> gates_;  // by shard

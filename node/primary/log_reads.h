@@ -2,8 +2,8 @@
 // section 18): what is committed, as far back as the run goes and the
 // client's token permits. Conditions are those for reads of keys.
 //
-// The server looks at the records only for reads with a filter, and for clients
-// that do not know typed values.
+// The server looks at the records only for reads with a filter or without
+// values, and for clients that do not know typed values.
 //
 // Thread-safety: none. Lives as long as the primary role.
 #ifndef WHALE_NODE_PRIMARY_LOG_READS_H_
@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "common/ids.h"
@@ -34,17 +35,26 @@ struct LogRead {
   std::string filter = {};        // empty: all records
   logstore::LogGap skipped = {};  // while it has waited
   uint32_t token_generation = 0;  // of the client
+  bool keys_only = false;
+  bool headers_only = false;
 };
 
 inline LogRead LogReadOf(const ClientRequest& request,
                          uint32_t token_generation) {
+  const bool keys_only = (request.header.flags & wire::kKeysOnly) != 0;
+  // One prefix of length 0 matches all keys.
+  const std::string_view filter = keys_only && request.key.empty()
+                                      ? std::string_view("\0", 1)
+                                      : request.key;
   return {.connection = request.connection,
           .tag = request.header.tag,
           .from = Lsn(request.header.argument),
           .buffer = request.buffer,
           .wait_ms = std::min(request.header.lifetime_ms, wire::kMaxLogWaitMs),
-          .filter = std::string(request.key),
-          .token_generation = token_generation};
+          .filter = std::string(filter),
+          .token_generation = token_generation,
+          .keys_only = keys_only,
+          .headers_only = (request.header.flags & wire::kHeadersOnly) != 0};
 }
 
 class LogReads {
@@ -81,6 +91,9 @@ class LogReads {
   bool AnswerFiltered(const LogRead& read, Lsn committed);
   // For a position among stale bytes. The reader finds no record there.
   void AnswerWithZeros(const LogRead& read, Lsn committed);
+  // For a reader that must get no values, even if no memory is free for a copy.
+  void AnswerOrRefuse(const LogRead& read, std::string_view bytes,
+                      Lsn committed);
 
   const ShardParts parts_;
   logstore::FilteredLog filtered_;

@@ -8,6 +8,7 @@ import os
 import signal
 import subprocess
 import sys
+import tempfile
 import unittest
 from pathlib import Path
 
@@ -54,6 +55,26 @@ class OutputTest(Watching):
                             (other_database, signal.SIGINT)):
             watch.send_signal(stop)
             self.assertEqual(self.finish(watch), "")
+
+    def test_keys_only_has_versions_and_ttls_and_resumes(self):
+        with tempfile.TemporaryDirectory() as directory:
+            flags = ["--keys-only", "--prefix", "thumb/"]
+            stored = ["--json", "--position-file", f"{directory}/position"]
+            text, lines = self.watch(*flags), self.watch(*flags, *stored)
+            run("put", "thumb/1", "v" * 100_000, "--ttl", "1h")
+            first = json.loads(read_line(lines.stdout))
+            self.assertEqual(set(first), {"change", "key", "ttl_ms", "version", "shard", "position"})
+            self.assertRegex(read_line(text.stdout),
+                             rf"^put\tthumb/1\t{first['version']}\t\\@3\d{{6}}\n")
+            lines.send_signal(signal.SIGINT)
+            self.finish(lines)
+            run("delete", "thumb/1")
+            lines = self.start(WHALE, "watch", *flags, *stored)
+            second = json.loads(read_line(lines.stdout))
+            self.assertEqual(read_line(text.stdout), f"delete\tthumb/1\t{second['version']}\n")
+            for watch in text, lines:
+                watch.send_signal(signal.SIGINT)
+                self.finish(watch)
 
     def test_it_ends_when_its_reader_has_gone(self):
         watch = self.watch()

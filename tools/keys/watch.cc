@@ -44,6 +44,7 @@ struct WatchFlags {
   std::string position_file;
   int database = 0;
   bool with_expiry = false;
+  bool keys_only = false;
   bool quiet = false;
   bool json = false;
 };
@@ -74,7 +75,13 @@ void StopWatchOnSignal() {
 }
 
 std::string ChangeText(const std::string& key, const Change& change,
-                       uint64_t ttl_ms) {
+                       uint64_t ttl_ms, bool keys_only) {
+  if (keys_only) {
+    return Printable((change.value ? "put\t" : "delete\t") +
+                     FormatRecord(RecordFormat::kTsv, key,
+                                  absl::StrCat(change.version), ttl_ms,
+                                  /*typed=*/false));
+  }
   if (change.expired) return Printable("expire\t" + EscapeField(key) + "\n");
   // Also into a pipe, whose end is often a terminal.
   return Printable(change.value ? "put\t" + FormatRecord(RecordFormat::kTsv,
@@ -84,13 +91,15 @@ std::string ChangeText(const std::string& key, const Change& change,
 }
 
 std::string ChangeJson(const std::string& key, const Change& change,
-                       uint64_t ttl_ms, uint32_t shard,
+                       uint64_t ttl_ms, bool keys_only, uint32_t shard,
                        const std::string& position) {
   nlohmann::ordered_json json = {{"change", change.value ? "put" : "delete"}};
-  json.update(change.value ? nlohmann::ordered_json::parse(FormatRecord(
-                                 RecordFormat::kJson, key, *change.value,
-                                 ttl_ms, change.typed))
-                           : KeyJson(key));
+  json.update(
+      change.value && !keys_only
+          ? nlohmann::ordered_json::parse(FormatRecord(
+                RecordFormat::kJson, key, *change.value, ttl_ms, change.typed))
+          : KeyJson(key));
+  if (keys_only && ttl_ms != 0) json["ttl_ms"] = ttl_ms;
   if (change.expired) json["expired"] = true;
   json["version"] = change.version;
   json["shard"] = shard;
@@ -116,8 +125,9 @@ void ShowChanges(const WatchFlags& flags, size_t hidden_bytes,
             ? 0
             : std::max<int64_t>(
                   absl::ToInt64Milliseconds(change.expires - absl::Now()), 1);
-    Print(flags.json ? ChangeJson(key, change, ttl_ms, result.shard, position)
-                     : ChangeText(key, change, ttl_ms));
+    Print(flags.json ? ChangeJson(key, change, ttl_ms, flags.keys_only,
+                                  result.shard, position)
+                     : ChangeText(key, change, ttl_ms, flags.keys_only));
   }
 }
 
@@ -145,7 +155,8 @@ absl::Status FollowChanges(const WatchFlags& flags, PositionFile* file,
   Watch watch(client, {.prefix = prefix,
                        .with_reserved = flags.database != 0,
                        .position = file->position(),
-                       .with_expiry = flags.with_expiry});
+                       .with_expiry = flags.with_expiry,
+                       .keys_only = flags.keys_only});
 
   WHALE_ASSIGN_OR_RETURN(
       const bool has_begun,
@@ -183,6 +194,11 @@ int RunWatch(const WatchFlags& flags) {
         "--with-expiry begins with the present keys, and cannot continue at a "
         "position; leave out --position-file"));
   }
+  if (flags.with_expiry && flags.keys_only) {
+    return PrintError(
+        absl::InvalidArgumentError("--with-expiry gets the value of each key; "
+                                   "leave out one of it and --keys-only"));
+  }
   StopWatchOnSignal();
   absl::StatusOr<PositionFile> file = PositionFile::Open(flags.position_file);
   if (!file.ok()) return PrintError(file.status());
@@ -215,6 +231,8 @@ void RegisterWatch(Program& program) {
       "With --with-expiry, the present keys come first, as puts, and then the "
       "line \"synced\".\nA key whose TTL ends is expire TAB key; in JSON, a "
       "delete with \"expired\":true.\n\n"
+      "With --keys-only, a put or delete has the key's version in place of a "
+      "value.\n\n"
       "It ends with an error if it falls so far behind that the log was "
       "cleaned, or if the\ncluster is put back to an earlier state or "
       "replaced.");
@@ -233,6 +251,9 @@ void RegisterWatch(Program& program) {
   command.options.AddFlag(
       "with-expiry", &flags->with_expiry,
       "mirror the prefix: also print the present keys, and expiries");
+  command.options.AddFlag(
+      "keys-only", &flags->keys_only,
+      "the servers send no values, only each key's version and TTL");
   command.options.AddFlag("quiet", &flags->quiet,
                           "do not say when the watch has begun");
   command.options.AddFlag("json", &flags->json,

@@ -63,6 +63,9 @@ struct WatchOptions {
   std::string position = {};
   // Also reports the present keys, and expiries. Not with a position.
   bool with_expiry = false;
+  // The servers send no values. A put has an empty one, with its version and
+  // expiry. A position fits with and without it. Not with `with_expiry`.
+  bool keys_only = false;
 };
 
 // News of one shard. It is empty if the wait has ended without any.

@@ -57,10 +57,10 @@ class AsyncWatch:
     """As whale.Watch, for `async for` in one task at a time."""
 
     def __init__(self, owner: object, driver: Driver, prefix: bytes,
-                 with_expiry: bool = False) -> None:
+                 with_expiry: bool = False, keys_only: bool = False) -> None:
         self._owner = owner  # a client that is dropped closes itself
         self._driver = driver
-        self._feed = Feed(prefix, with_expiry)
+        self._feed = Feed(prefix, with_expiry, keys_only)
         self._is_reading = False
 
     async def _begin(self, position: Optional[Data]) -> "AsyncWatch":

@@ -36,10 +36,11 @@ def _check(status: int) -> None:
 class Feed:
     """A watch of the library, and the changes that were taken from it."""
 
-    def __init__(self, prefix: bytes, with_expiry: bool) -> None:
+    def __init__(self, prefix: bytes, with_expiry: bool, keys_only: bool) -> None:
         self.pending: Deque[Change] = deque()
         self._prefix = prefix
-        self._flags = lib.WITH_EXPIRY if with_expiry else 0
+        self._flags = ((lib.WITH_EXPIRY if with_expiry else 0) |
+                       (lib.KEYS_ONLY if keys_only else 0))
         self._handle = c_void_p()
         # It outlasts a Ctrl-C that arrives during the call which fills it.
         self._reply: Any = POINTER(lib.Changes)()
@@ -99,11 +100,12 @@ class Watch:
 
     def __init__(self, call: Callable[[Callable[[Session], None]], None],
                  run: Callable[[Request[None]], None], prefix: bytes,
-                 position: Optional[Data] = None, with_expiry: bool = False) -> None:
+                 position: Optional[Data] = None, with_expiry: bool = False,
+                 keys_only: bool = False) -> None:
         self._call = call
         self._run = run
         self._lock = threading.RLock()
-        self._feed = Feed(prefix, with_expiry)
+        self._feed = Feed(prefix, with_expiry, keys_only)
         if position:
             call(lambda session: self._feed.resume(session, position or b""))
         else:
