@@ -26,6 +26,9 @@ namespace {
 
 // For the store, logs, certificates and HTTP; at most a quarter of all.
 constexpr int kReservedFiles = 128;
+// A connection that is shut down keeps its descriptor for a moment. So many
+// callers can get in meanwhile; at most an eighth of all files.
+constexpr int kSpareFiles = 64;
 // A peer with a call under way pings every 5 s (channel.h).
 constexpr uint32_t kIdleConnectionMs = 7000;
 constexpr int kAcceptPauseMs = 50;
@@ -82,7 +85,8 @@ Listener::~Listener() {
 
 uint64_t Listener::refusals() { return refused_callers; }
 
-void Listener::Start(Take take, Warn warn) {
+void Listener::Start(Take take, Warn warn, MapWatchers* watchers) {
+  watchers_ = watchers;
   take_ = std::move(take);
   warn_ = std::move(warn);
   thread_ = std::thread([this] { Run(); });
@@ -108,6 +112,7 @@ void Listener::Run() {
 // and call again, so in their order nobody would ever get in.
 bool Listener::Accept(int listener) {
   const int limit = OpenFileLimit();
+  const int end = limit - std::min(kReservedFiles, limit / 4);
   std::deque<int> waiting;
   bool may_continue = true;
   while (!HasEvent(stop_.get(), POLLIN)) {
@@ -115,10 +120,13 @@ bool Listener::Accept(int listener) {
         accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
     may_continue = socket >= 0 || errno == EAGAIN || errno == ECONNABORTED;
     // The kernel hands out the lowest free number, so all below it are in use.
-    if (socket >= limit - std::min(kReservedFiles, limit / 4)) {
+    if (socket >= end) {
       close(socket);
-      OnFull(limit);
+      ++refused_callers;
+      FreeFiles(limit, /*has_refused=*/true);
     } else if (socket >= 0) {
+      if (socket >= end - std::min(kSpareFiles, limit / 8))
+        FreeFiles(limit, /*has_refused=*/false);
       waiting.push_back(socket);
       continue;
     }
@@ -129,6 +137,7 @@ bool Listener::Accept(int listener) {
     if (waiting.empty()) break;
     const int on = 1;
     setsockopt(waiting.back(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    if (watchers_ != nullptr) watchers_->OnAccepted(waiting.back());
     take_(listener, waiting.back());
     waiting.pop_back();
   }
@@ -136,16 +145,20 @@ bool Listener::Accept(int listener) {
   return may_continue;
 }
 
-void Listener::OnFull(int open_files) {
+void Listener::FreeFiles(int open_files, bool has_refused) {
   const auto now = std::chrono::steady_clock::now();
   if (warn_ && now >= warn_at_) {
     warn_at_ = now + std::chrono::minutes(1);
-    warn_(absl::StrCat(
-        "refused a connection, and closes idle ones: the limit of ", open_files,
-        " open files is nearly reached; each client "
-        "takes one, so raise it (LimitNOFILE, ulimit -Hn)"));
+    warn_(absl::StrCat(has_refused
+                           ? "refused a connection, and closes idle ones"
+                           : "closes idle connections",
+                       ": the limit of ", open_files,
+                       " open files is nearly reached; each client "
+                       "takes one, so raise it (LimitNOFILE, ulimit -Hn)"));
   }
-  ++refused_callers;
+  // The program that is closed may come back before a refused caller does.
+  for (int i = 0; i < (has_refused ? 2 : 1) && watchers_ != nullptr; ++i)
+    watchers_->CloseOne();
   if (now < sweep_at_) return;
   for (int descriptor = 0; descriptor < open_files; ++descriptor) {
     CloseIfIdle(descriptor);

@@ -1,9 +1,10 @@
 // Accepts the connections of a gRPC server within the limit of open files.
 //
 // gRPC's own listener would take the descriptors that the store needs. This one
-// keeps a reserve. When only that is left, it refuses callers, and closes the
-// connections that have no call under way. Their clients connect again with
-// their next call. So idle clients keep no server or operator out.
+// keeps a reserve. Shortly before only that is left, it closes the connections
+// that have no call under way, and for each new caller one that only watches
+// the map. Their clients connect again later. So idle clients keep no server or
+// operator out. Only callers that would take the reserve are refused.
 //
 // Thread-safety: none. Callbacks run on its own thread, until it is destroyed.
 #ifndef WHALE_CONTROL_RPC_LISTENER_H_
@@ -19,6 +20,7 @@
 
 #include "absl/status/statusor.h"
 #include "common/file_descriptor.h"
+#include "control/rpc/map_watchers.h"
 
 namespace whale::control {
 
@@ -33,8 +35,8 @@ class Listener {
       const std::string& address);
   ~Listener();
 
-  // `warn` may be empty.
-  void Start(Take take, Warn warn);
+  // `warn` may be empty. `watchers` outlives the listener, or is null.
+  void Start(Take take, Warn warn, MapWatchers* watchers = nullptr);
   int port() const { return port_; }
   // Callers that this process has refused. From any thread.
   static uint64_t refusals();
@@ -44,7 +46,7 @@ class Listener {
   void Run();
   // Returns false if accepting has to pause.
   bool Accept(int listener);
-  void OnFull(int open_files);
+  void FreeFiles(int open_files, bool has_refused);
   void CloseIfIdle(int descriptor) const;
 
   std::vector<whale::FileDescriptor> sockets_;
@@ -52,6 +54,7 @@ class Listener {
   uint16_t port_ = 0;
   Take take_;
   Warn warn_;
+  MapWatchers* watchers_ = nullptr;
   std::chrono::steady_clock::time_point sweep_at_;
   std::chrono::steady_clock::time_point warn_at_;
   std::thread thread_;

@@ -5,6 +5,8 @@
 
 Only a call shows what a client knows, and it also ends the idleness. So a test is repeated
 with a longer idle time until the background has had its turn.
+
+$OLD_WHALE names the program of an earlier release, whose library the idle programs then use.
 """
 import asyncio
 import os
@@ -17,11 +19,26 @@ import redis
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.case import PORT, WHALE, TestCase  # noqa: E402
-from support.cluster import COORDINATOR, growing_timeouts, import_sdk, wait_for  # noqa: E402
+from support.cluster import (COORDINATOR, SERVERS, growing_timeouts, import_sdk,  # noqa: E402
+                             wait_for)
 
 whale = import_sdk(WHALE)
 TOKENS = {name: f"{name}-token-of-this-test" for name in ("admin", "server", "kept", "revoked")}
 PATIENCE = 60
+# The children end with their parent, which closes the pipe.
+IDLE_PROGRAMS = """
+import ctypes, os, signal, sys
+library = ctypes.CDLL(sys.argv[1])
+pipe, parent = os.pipe()
+for _ in range(int(sys.argv[3])):
+    if os.fork() == 0:
+        os.close(parent)
+        words = (ctypes.c_char_p * 5)(b"cluster", sys.argv[2].encode(), b"timeout", b"60s", None)
+        os.write(1, b"-" if library.whale_connect(words, ctypes.byref(ctypes.c_void_p())) else b"+")
+        os.read(pipe, 1)
+        os._exit(0)
+signal.pause()
+"""
 
 
 class IdleClientsTest(TestCase):
@@ -150,6 +167,30 @@ class IdleClientsTest(TestCase):
                 list(getattr(client, name)(*arguments, timeout=0.02))
         with self.assertRaisesRegex(whale.Unavailable, "no coordinator replies"):
             client.get("key", timeout=0.2)
+
+
+class IdleProgramsTest(TestCase):
+    """Each program is a process of its own, so it has its own background refresh."""
+
+    in_memory = True
+
+    def start_programs(self, cluster, count):
+        library = Path(os.environ.get("OLD_WHALE", WHALE)).parents[1] / "client/c/libwhale.so.0"
+        self.children.launch("programs", sys.executable, "-c", IDLE_PROGRAMS, library,
+                             cluster.address, count)
+        self.children.wait_for("the programs", lambda: self.children.log("programs") == "+" * count)
+
+    def test_they_keep_no_server_or_operator_out(self):
+        cluster = self.serving_cluster()
+        self.start_programs(cluster, 40)
+        cluster.stop(3, COORDINATOR)
+        cluster.prefix = ["prlimit", "--nofile=64"]
+        cluster.start(COORDINATOR)
+        cluster.prefix = []
+        wait_for("the programs", lambda: "limit of 64 open files" in cluster.log(COORDINATOR))
+        cluster.start(3)
+        cluster.wait_until_served_by(*SERVERS)
+        cluster.tool("put", "key", "value")
 
 
 if __name__ == "__main__":
