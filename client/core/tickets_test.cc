@@ -152,6 +152,20 @@ TEST_F(TicketsTest, OldTicketFromTheBackgroundIsOverdueToo) {
   EXPECT_EQ(maps_.tickets_asked, asked + 1);
 }
 
+TEST_F(TicketsTest, IdleClientLeavesCoordinatorsAloneThatAreDown) {
+  Ready();
+  Advance(kRenewAfterNs + kSecond);
+  const int asked = maps_.tickets_asked;
+  for (int i = 0; i < 10; ++i) {
+    core_->OnMapError(absl::UnavailableError("down"));
+    Advance(kSecond);
+  }
+  EXPECT_EQ(maps_.tickets_asked, asked);
+  const auto get = Get("key");
+  Run();
+  EXPECT_EQ(maps_.tickets_asked, asked + 1);
+}
+
 TEST_F(TicketsTest, WatchedMapCountsOnlyIfItIsNewer) {
   core_->OnMap(MakeMap(5, 5));
   for (uint64_t version = 1; version <= 3; ++version) {

@@ -32,7 +32,8 @@ class GrpcCoordinators final : public Refresher::Coordinators {
  public:
   GrpcCoordinators(const std::vector<std::string>& coordinators,
                    const control::ClientSecurity& security)
-      : client_(coordinators, security) {}
+      : client_(coordinators, security,
+                control::ClusterClient::Tries::kOneRound) {}
 
   absl::StatusOr<proto::ClusterMap> GetMap(uint64_t known_version,
                                            absl::Duration wait) override {

@@ -5,6 +5,7 @@
 
 #include "client/shared/quiet_thread.h"
 #include "common/check.h"
+#include "common/prng.h"
 
 namespace whale::client {
 namespace {
@@ -100,15 +101,27 @@ void Refresher::Remember(const proto::TicketReply& reply, Member* member) {
 
 // Begins with a pause, so that a program which ends soon sends no request.
 void Refresher::Run(uint64_t map_version) {
+  Prng random(static_cast<uint64_t>(clock_.NowNs()));
   absl::Status status;
-  // A revoked token is refused at once, every time.
-  while (Pause(absl::IsUnauthenticated(status)
-                   ? MapWait()
-                   : std::min(kWatchPause, MapWait()))) {
+  absl::Duration backoff = kWatchPause;
+  const auto next_pause = [&] {
+    // A revoked token is refused at once, every time.
+    if (absl::IsUnauthenticated(status)) return MapWait();
+    if (status.ok()) return std::min(kWatchPause, MapWait());
+    backoff = std::min(2 * backoff, MapWait());
+    // All programs have lost the coordinator at the same moment.
+    return backoff * (0.5 + 0.5 * random.NextDouble());
+  };
+  while (Pause(next_pause())) {
+    // Tickets may have become due during an outage, and the coordinator replies
+    // to version 0 at once.
+    const bool has_failed = !status.ok();
     absl::StatusOr<proto::ClusterMap> map =
-        coordinators_->GetMap(map_version, MapWait());
+        coordinators_->GetMap(has_failed ? 0 : map_version, MapWait());
     status = map.status();
     if (!map.ok()) continue;
+    // A coordinator that is short of files replies at once, but ends each wait.
+    if (!has_failed) backoff = kWatchPause;
     const bool is_quiet =
         std::exchange(map_version, map->version()) == map->version();
     // A coordinator that has lost its store has no active shard, or forms a new

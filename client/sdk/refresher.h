@@ -7,7 +7,8 @@
 // ticket, and holds the results until the client takes them.
 //
 // Thread-safety: all functions from any thread. Failure: the refresher keeps
-// trying, and reports an error only to a client that waits for a ticket.
+// trying, with growing pauses, and reports an error only to a client that waits
+// for a ticket.
 #ifndef WHALE_CLIENT_SDK_REFRESHER_H_
 #define WHALE_CLIENT_SDK_REFRESHER_H_
 

@@ -37,6 +37,7 @@ struct State {
   uint32_t key = 1;
   uint64_t renew_after_us = kHourUs;
   absl::Status ticket_error;
+  absl::Status map_error;
   bool holds_tickets = false;
   bool is_cancelled = false;
   uint64_t known_version = 0;  // of the last request for a map
@@ -85,11 +86,13 @@ class FakeCoordinators final : public Refresher::Coordinators {
 
   absl::StatusOr<proto::ClusterMap> GetMap(uint64_t known_version,
                                            absl::Duration) override {
-    return world_.Change([&](State& state) {
-      ++state.map_requests;
-      state.known_version = known_version;
-      return state.map;
-    });
+    return world_.Change(
+        [&](State& state) -> absl::StatusOr<proto::ClusterMap> {
+          ++state.map_requests;
+          state.known_version = known_version;
+          if (!state.map_error.ok()) return state.map_error;
+          return state.map;
+        });
   }
   Refresher::Ticket GetTicket(const proto::GetTicketRequest& request) override {
     const bool is_held = world_.Change([](State& state) {
@@ -157,6 +160,17 @@ TEST_F(RefresherTest, EachIdleClientGetsTheLastMapAndItsOwnTicket) {
   EXPECT_EQ(refresher_.TakeMap(second)->version(), 5U);
   EXPECT_EQ(TicketIn(AwaitTicket(first)).holder, 71U);
   EXPECT_EQ(TicketIn(AwaitTicket(second)).holder, 72U);
+}
+
+TEST_F(RefresherTest, AfterAnOutageItWaitsForNoNewerMap) {
+  UseShortTickets();
+  world_.Change(
+      [](State& state) { state.map_error = absl::UnavailableError("down"); });
+  const uint64_t id = Add(71);
+  AwaitRound();
+  EXPECT_EQ(world_.Now().known_version, 0U);
+  world_.Change([](State& state) { state.map_error = absl::OkStatus(); });
+  EXPECT_EQ(TicketIn(AwaitTicket(id)).holder, 71U);
 }
 
 TEST_F(RefresherTest, OneProbeFindsANewKeyForAll) {

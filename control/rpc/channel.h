@@ -97,6 +97,11 @@ class Channel {
     const std::lock_guard lock(mutex_);
     channel_ = open_();
   }
+  // gRPC redials a failed channel every second, also if nobody makes a call.
+  void StopRedialing() {
+    const std::lock_guard lock(mutex_);
+    if (State() == GRPC_CHANNEL_TRANSIENT_FAILURE) channel_ = open_();
+  }
   // Returns true if the error of a call that just failed came from the peer.
   bool IsConnected() {
     const std::lock_guard lock(mutex_);

@@ -33,9 +33,13 @@ namespace whale::control {
 
 class ClusterClient {
  public:
+  // kOneRound: a call tries each coordinator once, and the caller pauses.
+  enum class Tries : uint8_t { kUntilTimeout, kOneRound };
+
   // If `security` is wrong, every call returns the error.
   explicit ClusterClient(const std::vector<std::string>& coordinators,
-                         const ClientSecurity& security = {});
+                         const ClientSecurity& security = {},
+                         Tries tries = Tries::kUntilTimeout);
   ~ClusterClient();
 
   // A map whose version is not `known_version`, or after `wait` the same.

@@ -43,6 +43,7 @@ class LeaderCalls::Impl {
     if (!SetContext(&context)) return grpc::StatusCode::CANCELLED;
     const grpc::Status status = call(channel, &context, reply);
     SetContext(nullptr);
+    if (!status.ok()) channels_.at(address)->StopRedialing();
     return status.error_code();
   }
 

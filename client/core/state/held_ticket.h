@@ -30,11 +30,9 @@ class HeldTicket {
     return is_wanted_ ? ask_at_ns_ : INT64_MAX;
   }
   // Returns true if the coordinator is to be asked now.
-  bool TakeRequest(int64_t now_ns, int64_t pause_ns) {
+  bool IsDue(int64_t now_ns) {
     if (now_ns >= renew_at_ns_) is_wanted_ = true;
-    if (now_ns < next_request_ns()) return false;
-    ask_at_ns_ = now_ns + pause_ns;
-    return true;
+    return now_ns >= next_request_ns();
   }
 
   // The program has made no call for so long that the ticket may have ended.
