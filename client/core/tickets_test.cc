@@ -177,6 +177,36 @@ TEST_F(TicketsTest, WatchedMapCountsOnlyIfItIsNewer) {
   EXPECT_EQ(core_->map().version(), 6u);
 }
 
+TEST_F(TicketsTest, UnaskedMapMovesPrimariesButStopsNoShard) {
+  core_->OnMap(MakeMap(1, 1, {1, 2, 3}, /*shards=*/2));
+  core_->OnNewEpochs(MakeMap(2, 1, {}, /*shards=*/2));
+  EXPECT_EQ(core_->map().version(), 1u);
+
+  proto::ClusterMap mixed = MakeMap(3, 2, {2, 3}, /*shards=*/2);
+  *mixed.mutable_shards(1) = MakeMap(3, 1, {}, /*shards=*/2).shards(1);
+  mixed.mutable_servers()->erase(mixed.servers().begin());
+  core_->OnNewEpochs(mixed);
+  EXPECT_EQ(core_->map().shards(0).members(0), 2u);
+  EXPECT_TRUE(core_->map().shards(1).active());
+  EXPECT_EQ(core_->map().servers_size(), 3);
+  core_->OnWatchedMap(mixed);
+  EXPECT_FALSE(core_->map().shards(1).active());
+}
+
+TEST_F(TicketsTest, ShortCallBlamesOnlyWhoIsLate) {
+  Ready();
+  const auto unsent = Get("key", /*timeout_ns=*/0);
+  Run();
+  EXPECT_THAT(MessageOf(unsent), HasSubstr("no time was left to send it"));
+  const int asked = maps_.maps_asked;
+  for (int i = 0; i < 3; ++i) {
+    const auto get = Get("key", 200 * kMs);
+    while (!get->has_value()) Advance(10 * kMs);
+    EXPECT_THAT(MessageOf(get), ::testing::EndsWith("has not answered"));
+  }
+  EXPECT_GT(maps_.maps_asked, asked);
+}
+
 TEST_F(TicketsTest, ErrorSaysIfNoCoordinatorReplies) {
   Ready();
   fabric_.server(1).accepts = false;

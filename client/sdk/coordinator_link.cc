@@ -93,9 +93,10 @@ void CoordinatorLink::Announce() {
 }
 
 void CoordinatorLink::RequestMap(uint64_t known_version) {
-  // The core gets the refresher's map only when it asks for one. A client whose
-  // servers reply has no use for a coordinator's opinion that they are dead.
-  // Version 0 asks for the map of this moment, which this one may not be.
+  // Apart from new epochs, the core gets the refresher's map only when it asks
+  // for one. A client whose servers reply has no use for a coordinator's
+  // opinion that they are dead. Version 0 asks for the map of this moment,
+  // which this one may not be.
   Refresher::Map watched =
       known_version == 0 ? nullptr : refresher_->TakeMap(id_);
   if (watched != nullptr && watched->version() > known_version) {
@@ -140,6 +141,7 @@ void CoordinatorLink::DeliverArrived(Core* core) {
   }
   const Refresher::News news = refresher_->TakeNews(id_);
   if (news.raised_map != nullptr) core->OnWatchedMap(*news.raised_map);
+  if (news.changed_map != nullptr) core->OnNewEpochs(*news.changed_map);
   if (const Refresher::Map watched = std::exchange(watched_map_, nullptr)) {
     core->OnWatchedMap(*watched);
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/base/new_epochs.h"
 #include "client/shared/quiet_thread.h"
 #include "common/check.h"
 #include "common/prng.h"
@@ -23,7 +24,8 @@ Refresher::Refresher(std::unique_ptr<Coordinators> coordinators,
                      const proto::ClusterMap& first_map)
     : coordinators_(std::move(coordinators)),
       cluster_uuid_(first_map.cluster_uuid()),
-      first_map_version_(first_map.version()) {}
+      first_map_version_(first_map.version()),
+      last_map_(std::make_shared<const proto::ClusterMap>(first_map)) {}
 
 Refresher::~Refresher() {
   {
@@ -156,12 +158,16 @@ absl::Duration Refresher::MapWait() {
 
 void Refresher::Publish(const Map& map) {
   const std::lock_guard lock(mutex_);
+  const bool has_changed = HasNewEpoch(*map, *std::exchange(last_map_, map));
   for (auto& [id, member] : members_) {
     member.map = map;
-    if (map->cluster_version() <= member.cluster_version) continue;
-    member.cluster_version = map->cluster_version();
-    member.news.raised_map = map;
-    member.on_news();
+    const bool is_raised = map->cluster_version() > member.cluster_version;
+    if (is_raised) {
+      member.cluster_version = map->cluster_version();
+      member.news.raised_map = map;
+    }
+    if (has_changed) member.news.changed_map = map;
+    if (is_raised || has_changed) member.on_news();
   }
 }
 

@@ -55,6 +55,9 @@ class Refresher {
     // Not null: the cluster version was raised. A raise changes no epoch, so no
     // reply of a server would make the client ask for this map.
     Map raised_map = nullptr;
+    // Not null: a shard has a new epoch. Its old primary may be silent, and a
+    // short call would time out there before the client asks for this map.
+    Map changed_map = nullptr;
   };
 
   // Follows the cluster of `first_map`, and ignores any other cluster that
@@ -117,6 +120,7 @@ class Refresher {
   bool is_ending_ = false;
   std::map<uint64_t, Member> members_;
   uint64_t next_id_ = 1;
+  Map last_map_;
   // Of the last ticket that any of the clients has received.
   wire::Ticket last_ticket_ = {};
   int64_t renew_after_ns_ = 0;

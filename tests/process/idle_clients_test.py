@@ -102,6 +102,23 @@ class IdleClientsTest(TestCase):
             self.cluster.wait_until_served_by(1)
         self.survive(restart)
 
+    def test_read_of_changes_does_not_outwait_its_timeout_behind_another(self):
+        self.start()
+
+        async def read():
+            from whale import aio
+            async with aio.connect(self.cluster.address, token=TOKENS["kept"],
+                                   timeout=PATIENCE) as client:
+                await client.read_changes(0)
+                self.cluster.pause(1)
+                patient = client.read_changes(0)
+                with self.assertRaisesRegex(whale.DeadlineExceeded, "one read_changes at a time"):
+                    await client.read_changes(0, timeout=0.05)
+                self.assertFalse(patient.done())
+                self.cluster.resume(1)
+                await patient
+        asyncio.run(read())
+
     def end_all_tickets(self):
         for _ in range(2):
             self.cluster.tool("admin", "rotate-key")

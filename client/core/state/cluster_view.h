@@ -56,8 +56,17 @@ class ClusterView {
   void OnAsked(int64_t now_ns) {
     unanswered_since_ns_ = std::min(unanswered_since_ns_, now_ns);
   }
+  // The same only for tickets, which a coordinator does not hold back.
+  int64_t ticket_unanswered_since_ns() const {
+    return ticket_unanswered_since_ns_;
+  }
+  void OnAskedForTicket(int64_t now_ns) {
+    OnAsked(now_ns);
+    ticket_unanswered_since_ns_ = std::min(ticket_unanswered_since_ns_, now_ns);
+  }
   void OnCoordinatorReply(int64_t sent_ns) {
-    if (sent_ns >= unanswered_since_ns_) unanswered_since_ns_ = INT64_MAX;
+    if (sent_ns < unanswered_since_ns_) return;
+    unanswered_since_ns_ = ticket_unanswered_since_ns_ = INT64_MAX;
   }
   const absl::Status& coordinator_error() const { return coordinator_error_; }
   void set_coordinator_error(absl::Status error) {
@@ -71,6 +80,7 @@ class ClusterView {
   bool map_wanted_ = true;
   int64_t map_ask_at_ns_ = 0;
   int64_t unanswered_since_ns_ = INT64_MAX;
+  int64_t ticket_unanswered_since_ns_ = INT64_MAX;
   absl::Status coordinator_error_;
   std::vector<std::unique_ptr<Link>> links_;  // in order of first appearance
   absl::flat_hash_map<uint32_t, Link*> links_by_server_;

@@ -1,56 +1,87 @@
 """The change feed for asyncio."""
 import asyncio
-import threading
-from typing import Dict, Optional
+import math
+import time
+from concurrent.futures import ThreadPoolExecutor
+from typing import Callable, Dict, Optional
 
 from ._changes import Change, Changes
 from ._driver import Driver
-from ._errors import Error
-from ._requests import Data, Time
+from ._errors import DeadlineExceeded, Error
+from ._requests import Data, Time, to_ms, to_wait_ms
 from ._session import Session
 from ._watch import Feed, waits_of
 
 
 class ChangeReader:
     """The library reads the changes of one shard only by a call that blocks.
-    So a second session, which the first read opens, does it in the loop's
-    executor."""
+    So a second session, which the first read opens, does it on a thread of its
+    own, one read at a time."""
 
     def __init__(self, options: Dict[str, str]) -> None:
         self._options = options
-        self._lock = threading.Lock()  # of the session
-        self._session: Optional[Session] = None
-        self._was_used = False
+        self._thread: Optional[ThreadPoolExecutor] = None
+        self._session: Optional[Session] = None  # only that thread changes it
+        self._last_end = -math.inf  # when that thread last finished other work
         self._is_closed = False
 
     def read(self, shard: int, position: int, with_reserved: bool,
              wait: Optional[Time], follows_splits: bool,
              timeout: Optional[Time]) -> "asyncio.Future[Changes]":
-        self._was_used = True
-        return asyncio.get_running_loop().run_in_executor(
-            None, self._read, shard, position, with_reserved, wait,
-            follows_splits, timeout)
+        began = time.monotonic()
+        wait_s = min(max(to_ms(wait), 0), 1000) / 1000
+        timeout_ms = (int(self._options["timeout"][:-len("ms")]) if timeout is None
+                      else to_wait_ms(timeout))
+
+        def read() -> Changes:
+            if self._is_closed:
+                raise Error("the client is closed")
+            try:
+                if self._session is None:
+                    self._session = Session(self._options)
+                    self._last_end = time.monotonic()
+                # A delay shortens the wait for changes first, and then the timeout.
+                delay_s = max(self._last_end - began, 0)
+                own_timeout = timeout if delay_s <= wait_s else timeout_ms / 1000 + wait_s - delay_s
+                return self._session.read_changes(shard, position, with_reserved,
+                                                  wait_s - delay_s, follows_splits, own_timeout)
+            finally:
+                self._last_end = time.monotonic()
+
+        return asyncio.get_running_loop().create_task(
+            self._run(read, began + wait_s + timeout_ms / 1000, timeout_ms))
+
+    async def _run(self, read: Callable[[], Changes], end: float, timeout_ms: int) -> Changes:
+        if self._is_closed:
+            raise Error("the client is closed")
+        if self._thread is None:
+            self._thread = ThreadPoolExecutor(1, "whale-changes")
+        work = self._thread.submit(read)
+        result = asyncio.wrap_future(work)
+        try:
+            await asyncio.wait([result], timeout=max(end - time.monotonic(), 0))
+            # Once the library has the read, it ends that in time, and names the cause.
+            if not work.done() and (work.cancel() or self._session is None):
+                raise DeadlineExceeded(f"not done within {timeout_ms} ms: " + (
+                    "this client's connection for changes is not open yet"
+                    if self._session is None else
+                    "it was not sent yet, because this client makes one read_changes at a time"))
+            return await result
+        finally:
+            result.cancel()
 
     async def close(self) -> None:
         """Waits for a read that is running."""
         self._is_closed = True
-        if self._was_used:
-            await asyncio.get_running_loop().run_in_executor(None, self._close)
-
-    def _read(self, shard: int, position: int, with_reserved: bool,
-              wait: Optional[Time], follows_splits: bool, timeout: Optional[Time]) -> Changes:
-        with self._lock:
-            if self._is_closed:
-                raise Error("the client is closed")
-            if self._session is None:
-                self._session = Session(self._options)
-            return self._session.read_changes(shard, position, with_reserved,
-                                              wait, follows_splits, timeout)
+        thread, self._thread = self._thread, None
+        if thread is not None:
+            closed = asyncio.get_running_loop().run_in_executor(thread, self._close)
+            thread.shutdown(wait=False)
+            await closed
 
     def _close(self) -> None:
-        with self._lock:
-            if self._session is not None:
-                self._session.close()
+        if self._session is not None:
+            self._session.close()
 
 
 class AsyncWatch:
