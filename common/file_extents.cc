@@ -1,6 +1,8 @@
 #include "common/file_extents.h"
 
 #include <fcntl.h>
+#include <linux/btrfs.h>
+#include <linux/btrfs_tree.h>
 #include <linux/fiemap.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
@@ -11,7 +13,9 @@
 #include <array>
 #include <cerrno>
 #include <cstddef>
+#include <fstream>
 #include <span>
+#include <string>
 
 #include "common/check.h"
 
@@ -24,6 +28,23 @@ constexpr uint32_t kZfsMagic = 0x2fc12fc1;
 uint32_t FileSystemOf(int fd) {
   struct statfs info {};
   return fstatfs(fd, &info) == 0 ? static_cast<uint32_t>(info.f_type) : 0;
+}
+
+// btrfs has no call that tells whether a file has checksums. The option
+// nodatacow shows as this one, too.
+bool IsMountedWithoutChecksums(int fd) {
+  std::ifstream info("/proc/self/fdinfo/" + std::to_string(fd));
+  std::string word;
+  while (info >> word && word != "mnt_id:") {
+  }
+  if (!(info >> word)) return false;
+  std::ifstream mounts("/proc/self/mountinfo");
+  for (std::string line; std::getline(mounts, line);) {
+    if (line.starts_with(word + " ")) {
+      return line.find(",nodatasum", line.rfind(' ')) != std::string::npos;
+    }
+  }
+  return false;
 }
 
 void AddHole(uint64_t begin, uint64_t end, FileExtents* extents) {
@@ -86,10 +107,42 @@ int AllocateHoles(int fd, uint64_t begin, uint64_t end) {
   return 0;
 }
 
-void AskForWritesInPlace(int fd) {
+bool IsOnRedundantBtrfs(int fd) {
+  if (FileSystemOf(fd) != BTRFS_SUPER_MAGIC) return false;
+  // There is one entry for each profile of data, metadata and system blocks.
+  constexpr size_t kMaxSpaces = 64;
+  constexpr uint64_t kRedundant =
+      BTRFS_BLOCK_GROUP_PROFILE_MASK & ~BTRFS_BLOCK_GROUP_RAID0;
+  alignas(btrfs_ioctl_space_args)
+      std::array<std::byte, sizeof(btrfs_ioctl_space_args) +
+                                kMaxSpaces * sizeof(btrfs_ioctl_space_info)>
+          buffer{};
+  auto* const request =
+      reinterpret_cast<btrfs_ioctl_space_args*>(buffer.data());
+  request->space_slots = kMaxSpaces;
+  // If btrfs does not tell, checksums are the choice that loses no write.
+  if (ioctl(fd, BTRFS_IOC_SPACE_INFO, request) != 0) return true;
+  WHALE_CHECK(request->total_spaces <= kMaxSpaces);
+  const std::span spaces(reinterpret_cast<const btrfs_ioctl_space_info*>(
+                             buffer.data() + sizeof(btrfs_ioctl_space_args)),
+                         request->total_spaces);
+  // During a conversion, or while a disk is absent, some data has one copy.
+  return std::ranges::any_of(spaces, [](const btrfs_ioctl_space_info& space) {
+    return (space.flags & BTRFS_BLOCK_GROUP_DATA) != 0 &&
+           (space.flags & kRedundant) != 0;
+  });
+}
+
+void ChooseCopyOnWrite(int fd) {
   int flags = 0;
   if (FileSystemOf(fd) != BTRFS_SUPER_MAGIC ||
       ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0) {
+    return;
+  }
+  if (IsOnRedundantBtrfs(fd)) {
+    // The file may have inherited the flag from its directory.
+    flags &= ~FS_NOCOW_FL;
+    ioctl(fd, FS_IOC_SETFLAGS, &flags);
     return;
   }
   // A file inherits its directory's choice of compression, and btrfs refuses
@@ -98,6 +151,11 @@ void AskForWritesInPlace(int fd) {
   ioctl(fd, FS_IOC_SETFLAGS, &flags);
   flags |= FS_NOCOW_FL;
   ioctl(fd, FS_IOC_SETFLAGS, &flags);
+}
+
+bool IsRedundantWithoutChecksums(int fd) {
+  return IsOnRedundantBtrfs(fd) &&
+         (!IsCopyOnWrite(fd) || IsMountedWithoutChecksums(fd));
 }
 
 bool IsCopyOnWrite(int fd) {

@@ -18,6 +18,7 @@
 #include "absl/time/time.h"
 #include "common/check.h"
 #include "common/file_descriptor.h"
+#include "common/file_extents.h"
 #include "common/status_macros.h"
 #include "common/unit_text.h"
 #include "daemon/base/logging.h"
@@ -147,6 +148,14 @@ absl::StatusOr<logstore::Geometry> GeometryFor(uint64_t pool_bytes,
   return geometry;
 }
 
+void WarnOfMissingChecksums(const std::string& path) {
+  const FileDescriptor file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!IsRedundantWithoutChecksums(file.get())) return;
+  Log(LogLevel::kWarning,
+      absl::StrCat(kNoChecksumsText, "; ", kNoChecksumsAdvice),
+      {{"path", path}});
+}
+
 absl::StatusOr<OpenedPool> CreatePool(const std::string& path, ServerId server,
                                       const PoolOptions& options) {
   WHALE_ASSIGN_OR_RETURN(const pmem::DomainKind domain,
@@ -179,6 +188,7 @@ absl::StatusOr<OpenedPool> CreatePool(const std::string& path, ServerId server,
   WHALE_ASSIGN_OR_RETURN(
       opened.file, pmem::PoolFile::Create(path, bytes, domain,
                                           FileOptionsOf(options, interval)));
+  WarnOfMissingChecksums(path);
   WHALE_ASSIGN_OR_RETURN(
       opened.pool,
       logstore::Pool::Format(logstore::MappingOf(*opened.file), geometry));
@@ -295,6 +305,7 @@ absl::StatusOr<OpenedPool> OpenPool(
   }
   if (!file.ok()) return PreferMigration(path, file.status());
   opened.file = *std::move(file);
+  WarnOfMissingChecksums(path);
   auto pool = logstore::Pool::Open(logstore::MappingOf(*opened.file));
   if (absl::IsNotFound(pool.status())) {
     // Killed between making the file and formatting it.

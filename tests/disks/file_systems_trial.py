@@ -1,12 +1,14 @@
 #!/usr/bin/python3 -B
 """Pools on ext4, XFS and btrfs that another file has filled, and the doctor's warnings of pools
-whose space is not reserved. Needs root, loop devices, and `deploy/install_packages.sh --disks`.
+whose space is not reserved. Pools on a mirrored btrfs. Needs root, loop devices, and
+`deploy/install_packages.sh --disks`.
 
   tests/disks/file_systems_trial.py WHALE [unittest's arguments]
 """
 import contextlib
 import json
 import os
+import re
 import sys
 import tempfile
 import unittest
@@ -14,7 +16,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.case import PORT, WHALE  # noqa: E402
-from support.cluster import COORDINATOR, Cluster  # noqa: E402
+from support.cluster import COORDINATOR, SERVERS, Cluster  # noqa: E402
 from support.processes import DEADLINE_SECONDS, run, wait_for  # noqa: E402
 
 MIB = 1 << 20
@@ -130,6 +132,126 @@ class FileSystemsTrial(unittest.TestCase):
         self.start()
         run("btrfs", "subvolume", "snapshot", self.disk, self.disk / "snapshot")
         self.assertIn("with a clone or a snapshot", self.warning()["text"])
+
+
+class MirrorTrial(unittest.TestCase):
+    """The directory of server 1 is a btrfs RAID 1 of two disks."""
+
+    def setUp(self):
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp")))
+        self.disk, self.images = directory / "server-1", [directory / "a", directory / "b"]
+        self.pool, self.devices = self.disk / "pool", []
+        cluster = self.cluster = Cluster(WHALE, directory, PORT)
+        cluster.domain, cluster.lease = "disk", "2s"
+        cluster.use_tcp()
+        self.disk.mkdir()
+        run("truncate", "--size", 2048 * MIB, *self.images)
+        self.addCleanup(self.switch_off)
+        self.attach(self.images)
+        run("mkfs.btrfs", "-q", "--data", "raid1", "--metadata", "raid1", *self.devices)
+        self.boot()
+        self.enterContext(cluster)
+
+    def attach(self, images):
+        for image in images:
+            self.devices.append(run("losetup", "--find", "--show", image).stdout.decode().strip())
+
+    def switch_off(self):
+        if self.disk.is_mount():
+            run("umount", self.disk)
+        while self.devices:
+            run("btrfs", "device", "scan", "--forget", self.devices[-1], code=None)
+            run("losetup", "--detach", self.devices.pop())
+
+    def boot(self, *options, disks=2):
+        self.switch_off()
+        self.attach(self.images[:disks])
+        devices = [f"device={device}" for device in self.devices]
+        run("mount", "-o", ",".join([*devices, *options]), self.devices[0], self.disk)
+
+    def start(self, *servers):
+        self.cluster.coordinator_flags += ["--replicas", str(len(servers))]
+        self.cluster.start(COORDINATOR, *servers)
+        self.cluster.wait_until_served_by(*servers)
+
+    def findings(self):
+        found = json.loads(run(WHALE, "doctor", "--json", "--dir", self.disk, code=None).stdout)
+        return {one["what"].removesuffix(f" of {self.pool}"): one for one in found}
+
+    def survives_an_absent_disk(self):
+        """Without checksums, the scrub finds nothing, and the second disk keeps its old blocks."""
+        cluster = self.cluster
+        self.start(1)
+        cluster.tool("put", "key", "old")
+        cluster.kill(1)
+        self.boot("degraded", disks=1)
+        cluster.start(1)
+        cluster.wait_until_served_by(1)
+        cluster.tool("put", "key", "new")
+        cluster.kill(1)
+        self.boot()
+        run("btrfs", "scrub", "start", "-B", self.disk, code=None)
+        self.images.reverse()
+        self.boot("degraded", disks=1)
+        cluster.start(1)
+        cluster.wait_until_served_by(1)
+        self.assertEqual(cluster.tool("get", "key").stdout.strip(), b"new")
+        self.assertNotIn("checksums", self.findings())
+        self.assertNotIn("no checksums", cluster.log(1))
+
+    def test_absent_disk_loses_no_write(self):
+        self.survives_an_absent_disk()
+        self.assertNotIn("chattr +C new", self.findings()["space"]["cure"])
+
+    def test_pool_inherits_nothing_from_its_directory(self):
+        run("chattr", "+C", self.disk)
+        self.survives_an_absent_disk()
+
+    def test_mount_option_that_forbids_checksums_is_named(self):
+        self.boot("nodatacow")
+        self.start(1)
+        self.assertIn("no checksums", self.cluster.log(1))
+        self.assertIn("nodatacow", self.findings()["checksums"]["cure"])
+
+    def start_without_checksums(self, *servers):
+        """Gives server 1 a pool as release 0.20.0 has made them."""
+        self.start(*servers)
+        self.cluster.tool("put", "key", "value")
+        self.cluster.stop(1)
+        run("env", "-C", self.disk, "sh", "-c", "touch new && chattr +C new && "
+            "cp -p --reflink=never --sparse=never pool new && mv new pool")
+        self.cluster.start(1)
+        self.cluster.wait_until_served_by(*servers)
+        self.assertRegex(self.cluster.log(1), f"no checksums.*{self.pool}")
+        self.assertIn("refill", self.findings()["checksums"]["cure"])
+
+    def may_stop(self):
+        return bool(re.search(rb"may be stopped now.*\b1\b", self.cluster.tool("status").stdout))
+
+    def convert(self, *servers):
+        """The steps of docs/deploy.md."""
+        cluster = self.cluster
+        cluster.tool("status", "--wait-all")
+        self.assertTrue(self.may_stop())
+        cluster.stop(1)
+        self.pool.rename(self.disk / "pool.old")
+        cluster.start(1)
+        cluster.tool("status", "--wait-all")
+        cluster.wait_until_served_by(*servers)
+        self.assertNotIn("checksums", self.findings())
+        self.assertEqual(cluster.tool("get", "key", "--replica", 1).stdout.strip(), b"value")
+
+    def test_old_pool_is_named_and_refilled(self):
+        self.start_without_checksums(*SERVERS)
+        self.convert(*SERVERS)
+
+    def test_only_replica_gets_a_second_before_it_is_refilled(self):
+        self.start_without_checksums(1)
+        self.assertFalse(self.may_stop())
+        self.cluster.tool("admin", "add-server", 2)
+        self.cluster.start(2)
+        self.cluster.tool("admin", "set-replicas", 2, "--wait")
+        self.convert(1, 2)
 
 
 if __name__ == "__main__":
