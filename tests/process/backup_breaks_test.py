@@ -78,6 +78,43 @@ class BreaksTest(TestCase):
         refusal = cluster.tool("restore", self.backups, "--overwrite", code=2).stderr.decode()
         return [shlex.split(line)[1:] for line in re.findall(r"^ +whale restore .*", refusal, re.M)]
 
+    def roll_back(self, has_write, *flags):
+        """The pool and the store go back to a snapshot. The log then grows past the backup, with
+        no key to show for it. Returns the result of the next backup."""
+        cluster = self.start(lease=SHORT_LEASE)
+        self.fill(cluster)
+        cluster.kill(COORDINATOR, 1)
+        snapshot = self.directory / "snapshot"
+        run("cp", "-a", cluster.directory, snapshot)
+        cluster.start(COORDINATOR, 1)
+        if has_write:
+            cluster.tool("put", "only-in-the-backup", "value")
+        else:
+            cluster.tool("delete", "absent", code=None)  # opens a session
+        cluster.tool("backup", self.backups)
+        cluster.kill(COORDINATOR, 1)
+        for member, name in (COORDINATOR, "coordinator"), (1, "server-1"):
+            cluster.wipe(member)
+            (snapshot / name).rename(cluster.directory / name)
+        cluster.start(COORDINATOR, 1)
+        cluster.tool("put", "filler", "x" * 10_000)
+        cluster.tool("delete", "filler")
+        self.assertEqual(self.keys(cluster), sorted(KEYS))
+        return cluster.tool("backup", self.backups, *flags, code=None)
+
+    def test_cut_that_the_cluster_has_not_noticed_opens_a_break(self):
+        done = self.roll_back(True)
+        self.assertIn(b"shard 0 does not continue backup 1", done.stderr)
+        self.assertEqual(done.returncode, 2)
+
+    def test_such_a_cut_keeps_the_old_series(self):
+        self.assertEqual(self.roll_back(True, *NEW_SERIES).returncode, 2)
+        self.assertEqual(len(self.listed()), 2)
+
+    def test_cut_without_a_write_is_no_break(self):
+        done = self.roll_back(False)
+        self.assertEqual((done.returncode, done.stderr), (0, b""))
+
     def test_declared_loss_keeps_the_last_backup_until_it_is_restored(self):
         self.backups = self.directory / "it's here"
         cluster = self.start()

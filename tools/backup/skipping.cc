@@ -38,6 +38,8 @@ absl::StatusOr<ShardBackup> SkipShard(
   if (earlier && HasSameRange(earlier->backups().back(), shard, shards)) {
     const ShardBackup& before = earlier->backups().back().shards[shard];
     skipped.lsn = before.lsn;
+    skipped.epoch = before.epoch;
+    skipped.epoch_id = before.epoch_id;
     skipped.incarnations = before.incarnations;
     skipped.names_all_keys = before.is_skipped && before.names_all_keys;
   }

@@ -240,6 +240,8 @@ std::string ToText(const Manifest& manifest) {
                       {"incarnations", shard.incarnations},
                       {"forked", shard.is_forked}});
     if (shard.is_skipped) shards.back()["skipped"] = true;
+    if (shard.epoch != 0) shards.back()["epoch"] = shard.epoch;
+    if (shard.epoch_id != 0) shards.back()["epoch_id"] = shard.epoch_id;
   }
   Json backup = {{"cluster", manifest.cluster},
                  {"time", manifest.time},
@@ -295,7 +297,9 @@ absl::StatusOr<Manifest> ParseManifest(const std::string& text) {
            .file = SummaryIn(shard),
            .incarnations = shard.value("incarnations", std::vector<uint64_t>()),
            .is_forked = shard.value("forked", false),
-           .is_skipped = shard.value("skipped", false)});
+           .is_skipped = shard.value("skipped", false),
+           .epoch = shard.value("epoch", uint64_t{0}),
+           .epoch_id = shard.value("epoch_id", uint64_t{0})});
     }
     for (const Json& volume : backup.value("volumes", Json::array())) {
       manifest.volumes.push_back({.name = volume.at("name"),

@@ -34,6 +34,9 @@ struct ShardBackup {
   // The shard was unavailable, and the file is empty. So the backup has the
   // shard as the one before has it; with `names_all_keys`, not at all.
   bool is_skipped = false;
+  // No later epoch had begun when the shard reached `lsn`. 0: not known.
+  uint64_t epoch = 0;
+  uint64_t epoch_id = 0;  // as in logstore/lineage.h; 0: not known
   bool operator==(const ShardBackup&) const = default;
 };
 
