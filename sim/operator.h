@@ -31,7 +31,8 @@ class Operator {
   void AddSpareServers();
   // Asks for something now and then, until Stop.
   void Start();
-  void Stop() { stopped_ = true; }
+  // From then on, only releases the pools that are kept after a loss.
+  void Stop();
   // Sets min_replicas to 1 for shards that wait because each survivor lacks a
   // value that another has. Their status gives this advice.
   void AllowOneSurvivor();

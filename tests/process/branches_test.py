@@ -1,9 +1,10 @@
 #!/usr/bin/python3 -B
-"""The commands for a restored store and for a forked shard.
+"""The commands for a restored store, a forked shard and a kept pool.
 
   branches_test.py WHALE [TEST...]
 """
 import json
+import re
 import shutil
 import sys
 import unittest
@@ -11,7 +12,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.case import PORT, WHALE, TestCase  # noqa: E402
-from support.cluster import COORDINATOR, SERVERS, run, wait_for  # noqa: E402
+from support.cluster import COORDINATOR, SERVERS, SHORT_LEASE, run, wait_for  # noqa: E402
 from support.peers import Etcd  # noqa: E402
 
 
@@ -94,6 +95,60 @@ class BranchesTest(TestCase):
         self.await_status("the pool of server 3 may know")
         self.cluster.start(3)
         self.assertEqual(self.cluster.tool("get", "key").stdout.strip(), b"first")
+
+
+class KeptPoolTest(TestCase):
+    def test_pool_that_returns_after_an_accepted_loss_is_saved_and_released(self):
+        cluster = self.new_cluster()
+        cluster.lease = SHORT_LEASE
+        cluster.start()
+        cluster.wait_until_served_by(*SERVERS)
+        cluster.tool("put", "order", "open")
+        # Without a process that remembers the lease, the recovery would wait for a minute.
+        cluster.pause(3)
+        cluster.wait_until_served_by(1, 2)
+        cluster.tool("put", "order", "paid")
+        cluster.pause(COORDINATOR)
+        cluster.kill(1, 2)
+        cluster.kill(COORDINATOR)
+        cluster.wipe(COORDINATOR)
+        cluster.wipe(2)
+        cluster.resume(3)
+        cluster.start(COORDINATOR, 2)
+        wait_for("the recovery", lambda: cluster.tool(
+            "admin", "recover", "--confirm", "--accept-loss", code=None).returncode == 0)
+        cluster.wait_until_served_by(2, 3)
+
+        cluster.start(1)
+        advice = wait_for("the advice", lambda: re.search(
+            r"^degraded.*`whale (dump .*?) POOL FILE`.*`whale (admin choose-branch 0 \d)`",
+            cluster.tool("status", code=None).stdout.decode(), re.S))
+        cluster.stop(1)
+        self.assertIn(b"paid", run(WHALE, *advice[1].split(), cluster.pools()[0], "-").stdout)
+        cluster.start(1)
+        wait_for("the preview", lambda: b"Nothing was changed" in cluster.tool(
+            *advice[2].split(), code=None).stdout)
+        self.assertIn(b"is kept", cluster.tool("status", code=None).stdout)
+        cluster.tool(*advice[2].split(), "--confirm")
+        cluster.wait_until_served_by(*SERVERS)
+        self.assertEqual(cluster.tool("get", "order", "--replica", 1).stdout.strip(), b"open")
+        self.assertNotIn(b"is kept", cluster.tool("status").stdout)
+
+    def test_pool_that_has_only_some_shards_can_be_saved(self):
+        cluster = self.new_cluster(shards=2)
+        cluster.coordinator_flags += ["--replicas", "1"]
+        cluster.start(COORDINATOR, 1)
+        cluster.wait_until_served_by(1)
+        cluster.tool("admin", "add-server", 2)
+        cluster.start(2)
+        cluster.tool("admin", "add-server", 2, "--wait")
+        for number in range(20):
+            cluster.tool("put", f"key{number}", "paid")
+        cluster.stop(2)
+        run(WHALE, "dump", "--pool", cluster.pools()[1], "-", code=2)
+        dump = run(WHALE, "dump", "--salvage", "--pool", cluster.pools()[1], "-")
+        self.assertIn(b"are left out", dump.stderr)
+        self.assertIn(b"paid", dump.stdout)
 
 
 if __name__ == "__main__":

@@ -50,13 +50,15 @@ void RegisterChooseBranch(Program& program) {
   Command& command = program.Add(
       "admin choose-branch", "Continues a forked shard with one branch",
       "A shard stops if an old copy of the store or of pools has given it two "
-      "histories. whale status lists them. Without --confirm, the command only "
+      "histories. whale status lists them. If the shard serves beside a kept "
+      "pool, name one of its members to release that pool. Without --confirm, "
+      "the command only "
       "says what would be lost.");
   auto flags = std::make_shared<BranchFlags>();
   Options& options = command.options;
   AddAdminFlags(&options, &flags->admin);
   options.AddFlag("confirm", &flags->confirm,
-                  "discard the other branches, permanently");
+                  "discard the other branches or kept pools, permanently");
   options.AddFlag("json", &flags->json, "print JSON");
   options.AddArgument("SHARD", &flags->shard, "number");
   options.AddArgument("SERVER", &flags->server,

@@ -37,8 +37,10 @@ void SetNextEpochId(const ShardView& view, const Cut& cut,
   logstore::EpochId entry{Epoch(view.stored().epoch() + 1), IdOfLeader(cluster),
                           Lsn(cut.start)};
   // After a loss the lineage begins anew, so that the pools alone know what was
-  // rejected.
+  // rejected. The store still needs the old entries to compare returning logs.
+  auto* const before_loss = next->mutable_lineage_before_loss();
   if (logstore::IsRejected(Epoch(view.stored().epoch()), *next)) {
+    before_loss->MergeFrom(next->lineage());
     lineage.clear();
     entry.first_epoch = Epoch(next->epoch());
   }
@@ -54,6 +56,10 @@ void SetNextEpochId(const ShardView& view, const Cut& cut,
                kMaxEntriesOfCluster / cluster.stored.shard_count());
   if (lineage.size() > max_entries) lineage.erase(lineage.begin());
   logstore::FillLineage(lineage, next->mutable_lineage());
+  while (!before_loss->empty() &&
+         before_loss->size() + lineage.size() > max_entries) {
+    before_loss->erase(before_loss->begin());
+  }
 }
 
 }  // namespace whale::control

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "absl/strings/str_cat.h"
 #include "control/core/health/fitness.h"
 #include "control/core/health/suspicions.h"
+#include "control/core/logs/kept_logs.h"
 #include "control/core/logs/lone_source.h"
 #include "control/core/members/second_member.h"
 #include "control/core/view/facts.h"
@@ -70,6 +72,15 @@ MemberHealth HealthOf(const ShardView& view, uint32_t server) {
                                     PausedUntilNs(state.link_pauses, server),
                                     rests ? suspect.rest.until_ns : 0});
   return health;
+}
+
+std::string WhyUnfit(const ShardView& view, uint32_t server) {
+  const Cause cause = HealthOf(view, server).cause;
+  if (cause == Cause::kNone && FateOfLog(view, server) == LogFate::kKept) {
+    return absl::StrCat("the pool of server ", server,
+                        " is kept until you release it");
+  }
+  return TextOf(cause, server);
 }
 
 void NoteFailover(const ShardView& view, const std::vector<uint32_t>& survivors,

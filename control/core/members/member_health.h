@@ -33,10 +33,8 @@ inline bool IsFit(const ShardView& view, uint32_t server) {
   return HealthOf(view, server).is_fit();
 }
 
-// The cause, for operators. Empty if the server is fit.
-inline std::string WhyUnfit(const ShardView& view, uint32_t server) {
-  return TextOf(HealthOf(view, server).cause, server);
-}
+// The cause, for operators. Empty if the server is fit, and has no kept log.
+std::string WhyUnfit(const ShardView& view, uint32_t server);
 
 // Returns true if the next change excludes the server, or keeps it out, because
 // of evidence against it.

@@ -18,7 +18,7 @@
 namespace whale::control {
 
 // Servers that are to become members: the placed ones, and as many outgoing
-// ones as the shard is missing replicas.
+// ones as the shard is missing replicas. A server with a kept log is none.
 std::vector<uint32_t> Learners(const ShardView& view);
 bool IsLearner(const ShardView& view, uint32_t server);
 

@@ -81,6 +81,11 @@ void Replacement::Turn(const ClusterView& cluster,
   std::vector<proto::MoveShardRequest> moves;
   for (const ShardMachine& shard : shards) {
     const ShardView view = shard.View(cluster);
+    // A kept pool never joins by itself, so waiting gains nothing.
+    if (const auto move = MoveFromKeptPool(view)) {
+      moves.push_back(*move);
+      continue;
+    }
     if (view.stored().policy().replace_after_us() == 0) continue;
     const auto move = MoveToSpare(view);
     if (move && IsDueForSpare(view, *move)) moves.push_back(*move);
@@ -89,8 +94,9 @@ void Replacement::Turn(const ClusterView& cluster,
     const absl::Status status = carry_out(
         [&](proto::StoredState* state) { return PlanMoveShard(move, state); });
     if (status.ok()) continue;
-    warning_ = absl::StrCat("--replace-after cannot move shard ", move.shard(),
-                            ": ", status.message());
+    warning_ =
+        absl::StrCat("shard ", move.shard(),
+                     " cannot move to a spare server: ", status.message());
   }
   for (const proto::StoredServer& server : cluster.wanted.servers()) {
     if (!IsDueForReplacement(cluster, server)) continue;

@@ -1,5 +1,5 @@
 // `--replace-after`: drains a server that has failed for so long, if healthy
-// servers have space for its replicas.
+// servers have space for its replicas. Also moves the replica of a kept pool.
 //
 // Thread-safety: none; part of the core.
 #ifndef WHALE_CONTROL_CORE_RECOVERY_REPLACEMENT_H_

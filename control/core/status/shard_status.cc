@@ -8,6 +8,7 @@
 #include "common/check.h"
 #include "control/core/health/fitness.h"
 #include "control/core/health/suspicions.h"
+#include "control/core/logs/kept_logs.h"
 #include "control/core/members/activation.h"
 #include "control/core/members/damage.h"
 #include "control/core/members/links.h"
@@ -15,6 +16,7 @@
 #include "control/core/members/missing.h"
 #include "control/core/members/second_member.h"
 #include "control/core/members/stand_ins.h"
+#include "control/core/recovery/kept_pools.h"
 #include "control/core/recovery/not_serving.h"
 #include "control/core/state/next_policy.h"
 
@@ -112,6 +114,13 @@ std::string WhyFewerReplicas(const ShardView& view) {
     std::string text = TextOfLearner(view, server);
     if (!text.empty()) others.push_back(std::move(text));
   }
+  for (const uint32_t server : view.stored().placed()) {
+    if (FateOfLog(view, server) == LogFate::kOrdinary) continue;
+    const std::string unfit = WhyUnfit(view, server);
+    others.push_back(unfit.empty() ? absl::StrCat("server ", server,
+                                                  " frees its released log")
+                                   : unfit);
+  }
   // A recovery has known too few servers.
   if (static_cast<uint32_t>(view.stored().placed_size()) < wanted) {
     others.emplace_back(
@@ -148,7 +157,13 @@ std::string WhyStillDamaged(const ShardView& view) {
 void AddMoves(const ShardView& view, const CopyProgress& progress,
               proto::ClusterStatus* status) {
   for (const uint32_t server : view.stored().placed()) {
-    if (!view.IsMember(server)) AddComing(view, server, progress, status);
+    if (view.IsMember(server) || FateOfLog(view, server) == LogFate::kKept) {
+      continue;
+    }
+    AddComing(view, server, progress, status);
+  }
+  if (std::string kept = KeptPoolsText(view); !kept.empty()) {
+    status->add_warnings(std::move(kept));
   }
   for (const uint32_t member : view.stored().members()) {
     if (!view.IsPlaced(member)) AddLeaving(view, member, status);

@@ -24,7 +24,8 @@ std::string WhyFewerCopies(const proto::StoredShard& shard);
 // Why a damaged member is not replaced; empty: it is, or there is none.
 std::string WhyStillDamaged(const ShardView& view);
 
-// Adds replicas that come to a server or leave it, and how far that is.
+// Adds replicas that come to a server or leave it, and how far that is. A kept
+// pool gets a warning instead.
 void AddMoves(const ShardView& view, const CopyProgress& progress,
               proto::ClusterStatus* status);
 
