@@ -84,6 +84,24 @@ TEST_F(DiskDomainTest, LoneWriteWakesItsCallerOnce) {
   EXPECT_EQ(calls, kWrites);
 }
 
+// No disk syncs so much within a millisecond.
+TEST_F(DiskDomainTest, SlowSyncIsFollowedByNoRest) {
+  constexpr uint64_t kLargeBytes = uint64_t{32} << 20;
+  std::vector<std::byte> memory(kLargeBytes, std::byte{1});
+  UnwrittenBlocks blocks(memory.data(), kLargeBytes);
+  blocks.Mark(memory.data(), kLargeBytes);
+  std::atomic<bool> has_rested = false;
+  {
+    DiskWriter writer(file_.get(), nullptr, kOffset, "image", {},
+                      [&] { has_rested = has_rested || writer.is_resting(); });
+    writer.AskForRest();
+    writer.Start(blocks.Take());
+    writer.Wait();
+    EXPECT_TRUE(writer.Finish());
+  }
+  EXPECT_FALSE(has_rested);
+}
+
 TEST_F(DiskDomainTest, NothingIsDurableAfterAnError) {
   const FileDescriptor full(open("/dev/full", O_RDWR | O_CLOEXEC));
   ASSERT_TRUE(full.valid());

@@ -29,9 +29,9 @@ class DiskWriter {
  public:
   // The memory's byte 0 is at `offset_bytes` of the file, whose `path` errors
   // name. After the beginning of each group, the writer rests for `rest`. If
-  // that is 0, it rests only if asked to, after the end of the group, for as
-  // long as the group took but at most a millisecond. `on_finished` runs on the
-  // writer's thread after each group, after each rest and after an error.
+  // that is 0, it rests only if asked to, and only after a fast group
+  // (disk_rest.h). `on_finished` runs on the writer's thread after each group,
+  // after each rest and after an error.
   // Without `direct`, the page cache writes. The descriptor outlives this.
   DiskWriter(int fd, std::unique_ptr<DirectWriter> direct,
              uint64_t offset_bytes, std::string path,
