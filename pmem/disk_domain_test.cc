@@ -56,6 +56,31 @@ TEST_F(DiskDomainTest, ImageHasWhatHasATicketThatIsDurable) {
   EXPECT_GT(calls, 0);
 }
 
+TEST_F(DiskDomainTest, LargeGroupIsSlicedOnlyOnRequest) {
+  constexpr uint64_t kLargeBytes = 1500 * kDiskBlockBytes;
+  for (const bool slices : {false, true}) {
+    ASSERT_EQ(ftruncate(file_.get(), 0), 0);
+    ASSERT_EQ(ftruncate(file_.get(), kOffset + kLargeBytes), 0);
+    std::vector<std::byte> memory(kLargeBytes);
+    DiskDomain domain(memory.data(), kLargeBytes, file_.get(), kOffset,
+                      "image");
+    if (slices) domain.SliceLargeGroups();
+    // Slices end inside of runs.
+    for (uint64_t at = 0; at < kLargeBytes; at += 100 * kDiskBlockBytes) {
+      const uint64_t bytes = 90 * kDiskBlockBytes;
+      for (uint64_t i = at; i < at + bytes; ++i)
+        memory[i] = static_cast<std::byte>(i % 251);
+      domain.WriteBack(memory.data() + at, bytes);
+    }
+    ASSERT_TRUE(domain.Await(domain.Start()).ok());
+    EXPECT_EQ(domain.syncs().finished > 1, slices);
+    std::vector<std::byte> image(kLargeBytes);
+    ASSERT_EQ(pread(file_.get(), image.data(), kLargeBytes, kOffset),
+              static_cast<ssize_t>(kLargeBytes));
+    EXPECT_TRUE(image == memory);
+  }
+}
+
 TEST_F(DiskDomainTest, MemoryOutsideTheDomainStaysVolatile) {
   DiskDomain domain(memory_.data(), kBytes, file_.get(), kOffset, "image");
   const uint64_t cell = 1;

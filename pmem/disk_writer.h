@@ -21,6 +21,7 @@
 #include "absl/status/status.h"
 #include "pmem/direct_writer.h"
 #include "pmem/domain.h"
+#include "pmem/slicer.h"
 #include "pmem/unwritten_blocks.h"
 
 namespace whale::pmem {
@@ -47,6 +48,9 @@ class DiskWriter {
   // Asks for a rest after the group that is being written, or else the next.
   // The end of a rest wakes two threads, so a lone write asks for none.
   void AskForRest() { wants_rest_.store(true, std::memory_order_relaxed); }
+  // From the next group on, one that would take long is written in slices. Each
+  // counts as a sync. The group is still finished only as a whole.
+  void SliceLargeGroups() { slices_.store(true, std::memory_order_relaxed); }
   // Returns true once for each group that has been written. Takes no lock.
   bool Finish();
   // Returns true while nothing is urgent. A group can be started all the same.
@@ -64,6 +68,7 @@ class DiskWriter {
   enum class State : uint8_t { kIdle, kWriting, kFinished, kFailed, kStopped };
 
   void Run();
+  absl::Status WriteInSlices(const BlockGroup& group);
   absl::Status Write(const BlockGroup& group);
 
   const int fd_;
@@ -73,14 +78,16 @@ class DiskWriter {
   const std::chrono::nanoseconds rest_;
   const std::function<void()> on_finished_;
   uint64_t cached_bytes_ = 0;  // the page cache may have so many
+  Slicer slicer_;
   mutable std::mutex mutex_;
   std::condition_variable changed_;
   // The thread reads them under the lock. Its one caller takes none to read.
   std::atomic<State> state_ = State::kIdle;
   std::atomic<bool> is_resting_ = false;
   std::atomic<bool> wants_rest_ = false;
+  std::atomic<bool> slices_ = false;
   Clock::time_point rest_until_;
-  Clock::time_point started_at_;    // of the newest group
+  Clock::time_point started_at_;    // of the newest group or slice
   PersistenceDomain::Syncs syncs_;  // without `running_ns`
   const BlockGroup* group_ = nullptr;
   absl::Status status_;

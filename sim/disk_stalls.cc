@@ -37,8 +37,10 @@ void DiskStalls::StallOneDisk() {
   const int64_t stall_ns = world.Between(0, cluster_->setup().max_stall_ns);
   const size_t server = world.random().Below(cluster_->server_count());
   SimDisk* disk = cluster_->server(server).memory()->disk();
-  if (disk != nullptr && world.now_ns() >= rests_until_ns_)
+  if (disk != nullptr && world.now_ns() >= rests_until_ns_) {
+    disk->ScaleSlices({.min_bytes = 2048, .max_ns = 2 * kMillisecond});
     disk->HangUntil(world.now_ns() + stall_ns);
+  }
   world.After(world.Between(stall_ns / 2, 2 * stall_ns) + kMillisecond,
               [this] { StallOneDisk(); });
 }

@@ -2,7 +2,7 @@
 // other, and each takes some time.
 //
 // The code that decides what is written together is that of the real domain
-// (pmem/unwritten_blocks.h).
+// (pmem/unwritten_blocks.h, pmem/slicer.h).
 //
 // Thread-safety: none. Ownership: world, memory and image outlive it.
 #ifndef WHALE_SIM_SIM_DISK_H_
@@ -13,11 +13,13 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
 
 #include "pmem/domain.h"
+#include "pmem/slicer.h"
 #include "pmem/unwritten_blocks.h"
 #include "sim/world.h"
 
@@ -56,6 +58,14 @@ class SimDisk {
                : world_->now_ns() - given_at_ns_.begin()->second;
   }
   pmem::PersistenceDomain::Syncs syncs() const;
+  void SliceLargeGroups() {
+    if (!slicer_) slicer_.emplace();
+  }
+  // The groups of most simulated pools are below the real limits. Does nothing
+  // unless the disk slices, or while it writes.
+  void ScaleSlices(const pmem::SliceLimits& limits) {
+    if (slicer_ && writing_ == nullptr) slicer_.emplace(limits);
+  }
   // Each further write takes so much longer.
   void set_delay_ns(int64_t delay_ns) { delay_ns_ = delay_ns; }
   // And so much longer for each of its bytes.
@@ -76,7 +86,10 @@ class SimDisk {
  private:
   pmem::Ticket Give(pmem::Ticket ticket);
   void Turn();
+  void BeginSlice();
   void FinishAfter(int64_t delay_ns);
+  // Returns true if the group has no further slice.
+  bool FinishSlice();
   void Finish();
   void Store(const pmem::BlockGroup& group, Prng* some);
 
@@ -87,13 +100,16 @@ class SimDisk {
   const std::function<void()> on_durable_;
   pmem::UnwrittenBlocks blocks_;
   const pmem::BlockGroup* writing_ = nullptr;
+  std::optional<pmem::Slicer> slicer_;
+  const pmem::BlockGroup* slice_ = nullptr;  // a part of `writing_`, or all
+  uint64_t done_bytes_ = 0;                  // of `writing_`, before `slice_`
   std::map<pmem::Ticket, int64_t> given_at_ns_;  // of unwritten groups
   int64_t rests_until_ns_ = 0;
   int64_t delay_ns_ = 0;
   int64_t ns_per_byte_ = 0;
   bool garbles_ = false;
   int64_t hangs_until_ns_ = 0;
-  int64_t started_at_ns_ = 0;             // of `writing_`
+  int64_t started_at_ns_ = 0;             // of `slice_`
   pmem::PersistenceDomain::Syncs syncs_;  // without `running_ns`
   std::vector<std::pair<pmem::Ticket, std::function<void(bool)>>> waiting_;
   // Writes that were under way in a crash find that it is gone.

@@ -75,6 +75,9 @@ class SimMemory final : public pmem::PersistenceDomain {
   void CountBackground(pmem::Background kind, uint64_t bytes) override;
   uint64_t BacklogBytes(pmem::Background kind) override;
   Syncs syncs() const override { return disk_ ? disk_->syncs() : Syncs(); }
+  void SliceLargeGroups() override {
+    if (disk_) disk_->SliceLargeGroups();
+  }
   absl::Status Await(pmem::Ticket ticket) override;
 
   // Null: there is none, or the process is down. Each process has another.
