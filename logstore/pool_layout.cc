@@ -66,8 +66,15 @@ Lineage LineageOf(const StatePage& page) {
   return lineage;
 }
 
+// The page is full, so the window is the last word of the newest entry.
+uint64_t WindowOf(const StatePage& page) {
+  if (page.lineage_count == 0) return 0;
+  return page.history[page.history_count + 2 * page.lineage_count - 1].start;
+}
+
 // REQUIRES: `page` has its history.
-void AddLineage(std::span<const EpochId> lineage, StatePage* page) {
+void AddLineage(std::span<const EpochId> lineage, uint64_t window_bytes,
+                StatePage* page) {
   size_t at = page->history_count;
   const size_t count =
       std::min(lineage.size(), (History::kMaxEntries - at) / 2);
@@ -76,6 +83,7 @@ void AddLineage(std::span<const EpochId> lineage, StatePage* page) {
     page->history[at++] = {entry.first_epoch.value(), entry.start.value()};
     page->history[at++] = {entry.id, 0};
   }
+  if (count > 0) page->history[at - 1].start = window_bytes;
 }
 
 ShardState StateOf(const StatePage& page) {
@@ -101,6 +109,7 @@ ShardState StateOf(const StatePage& page) {
       .spare_syncs = uint32_t{page.flags} >> kSpareSyncsShift,
       .may_lag = (page.flags & kMayLagFlag) != 0,
       .lineage = LineageOf(page),
+      .window_bytes = WindowOf(page),
   };
 }
 
@@ -371,7 +380,7 @@ void FillState(ShardId shard, const ShardState& state, uint64_t generation,
   for (size_t i = 0; i < entries.size(); ++i) {
     page->history[i] = {entries[i].epoch.value(), entries[i].start.value()};
   }
-  AddLineage(state.lineage, page);
+  AddLineage(state.lineage, state.window_bytes, page);
   page->checksum = PageChecksum(page);
 }
 

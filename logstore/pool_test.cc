@@ -44,6 +44,10 @@ ShardState SomeState(uint64_t salt) {
   state.syncs_majority = salt % 3 == 1;
   state.spare_syncs = salt % 4;
   state.may_lag = salt % 5 < 2;
+  if (salt % 4 != 3) {
+    state.lineage = {{Epoch(1), 7, Lsn(4096)}, {Epoch(2), 9, state.start}};
+    state.window_bytes = (salt + 1) << 20;
+  }
   return state;
 }
 
@@ -63,6 +67,8 @@ void ExpectSame(const ShardState& a, const ShardState& b) {
   EXPECT_EQ(a.syncs_majority, b.syncs_majority);
   EXPECT_EQ(a.spare_syncs, b.spare_syncs);
   EXPECT_EQ(a.may_lag, b.may_lag);
+  EXPECT_EQ(a.lineage, b.lineage);
+  EXPECT_EQ(a.window_bytes, b.window_bytes);
 }
 
 std::vector<uint64_t> Numbers(const Pool& pool, ShardId shard) {

@@ -14,12 +14,20 @@
 
 namespace whale::node {
 
+// What the commit cells of a disk that may lag say. The fields are those of
+// proto::ShardReport, and 0 if they are not known.
+struct LastSync {
+  Lsn on_all_disks;
+  Lsn end;
+};
+
 struct RecoveredLog {
   size_t damaged_places = 0;
   std::string damage;            // for the operator; empty if there is none
   bool ring_is_complete = true;  // see DurableShard::set_ring_is_complete
   std::vector<replica::LsnRange> gaps;  // of the run, where it is damaged
   Lsn claimed;                          // see proto::ShardReport::claimed
+  LastSync last_sync;
 };
 
 // Learns all records that the pool has of the shard. `saved`: its state block.

@@ -97,9 +97,12 @@ void AddSyncs(Options* options, bool* syncs_majority, const char* shown) {
   options->Add(
       "syncs", "all|majority", shown,
       "how many disks a write waits for. With `majority` and three replicas, "
-      "writes "
-      "do not wait for one stalled disk, but the loss of two disks can take "
-      "the last acknowledged writes",
+      "writes do not wait for one stalled disk, but the loss of two disks can "
+      "take the last acknowledged writes. If a server is absent after a power "
+      "loss, a corrupt last sync on another can take them too, usually without "
+      "a report, and a very recent snapshot can let versions and fencing "
+      "tokens "
+      "repeat",
       [syncs_majority](std::string_view text) -> absl::Status {
         if (text != "all" && text != "majority") {
           return absl::InvalidArgumentError("it must be `all` or `majority`");

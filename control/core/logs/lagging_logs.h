@@ -32,6 +32,11 @@ bool MayAllLag(const ShardView& view, const std::vector<uint32_t>& survivors);
 bool MayHideCommits(const ShardView& view,
                     const std::vector<uint32_t>& survivors);
 
+// Returns the LSN below which such records lie; UINT64_MAX: it is not known.
+// REQUIRES: MayHideCommits.
+uint64_t EndOfHiddenCommits(const ShardView& view,
+                            const std::vector<uint32_t>& survivors);
+
 }  // namespace whale::control
 
 #endif  // WHALE_CONTROL_CORE_LOGS_LAGGING_LOGS_H_

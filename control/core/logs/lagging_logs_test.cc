@@ -1,11 +1,14 @@
-// When an epoch spares syncs, and what the status says of it.
+// When an epoch spares syncs, what the status says of it, and which of its logs
+// are old.
 
 #include "control/core/logs/lagging_logs.h"
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "absl/strings/str_join.h"
+#include "control/core/logs/pool_judgment.h"
 #include "control/core/state/policy.h"
 #include "control/core/state/spare_syncs.h"
 #include "control/core/testing/fake_cluster.h"
@@ -89,6 +92,50 @@ TEST(SpareSyncsTest, StatusWarnsIfAllBackupsMustBeMirrors) {
   cluster.Rounds(3);
   EXPECT_THAT(WarningsOf(cluster),
               HasSubstr("spares no disk in shard 0: with --mirrors 2"));
+}
+
+class OldPoolTest : public ::testing::Test {
+ protected:
+  OldPoolTest() {
+    stored_.set_epoch(5);
+    for (proto::ShardReport* report : {&lagging_, &other_}) {
+      report->set_epoch(5);
+      report->set_announced(900);
+    }
+    lagging_.set_on_all_disks(800);
+  }
+  bool IsOld(const proto::ShardReport& report) const {
+    const std::vector<SealedMember> members = {{1, &lagging_}, {2, &other_}};
+    return HasOldPool({.report = &report, .restarted = true}, stored_,
+                      FactsFrom(members, stored_, /*first_lsn=*/100));
+  }
+
+  proto::StoredShard stored_;
+  proto::ShardReport lagging_;
+  proto::ShardReport other_;
+};
+
+TEST_F(OldPoolTest, EndsBelowWhatAllDisksHad) {
+  other_.set_announced(800);
+  EXPECT_FALSE(IsOld(other_));
+  other_.set_announced(799);
+  EXPECT_TRUE(IsOld(other_));
+}
+
+TEST_F(OldPoolTest, NoLogRulesItselfOut) {
+  lagging_.set_announced(700);
+  other_.set_announced(600);
+  EXPECT_FALSE(IsOld(lagging_));
+  EXPECT_TRUE(IsOld(other_));
+}
+
+TEST_F(OldPoolTest, WatermarkOfACorruptOrRestoredLogDoesNotCount) {
+  other_.set_announced(600);
+  lagging_.set_damaged(true);
+  EXPECT_FALSE(IsOld(other_));
+  lagging_.set_damaged(false);
+  lagging_.set_restored(true);
+  EXPECT_FALSE(IsOld(other_));
 }
 
 }  // namespace

@@ -42,6 +42,8 @@ struct LogFacts {
   uint64_t committed = 0;
   uint64_t limit = 0;       // nobody can send the values below it
   bool has_served = false;  // the stored epoch has records
+  // With spare syncs: the disks of all members had the log below this LSN.
+  uint64_t on_all_disks = 0;
 };
 
 LogFacts FactsFrom(const std::vector<SealedMember>& members,
@@ -59,7 +61,9 @@ PoolJudgment JudgeMember(const ShardView& view, uint32_t member);
 std::vector<uint32_t> CompleteMembers(const ShardView& view);
 
 // Returns true if `pool` restarted in an earlier epoch, although the stored one
-// has served. Its log may contain records that were cut.
+// has served. Its log may contain records that were cut. Also returns true if
+// it restarted with less than all disks had. Such a log says nothing about the
+// last commits, and would pass for a lagging disk if it fetched its end.
 bool HasOldPool(const SealedMember& pool, const proto::StoredShard& stored,
                 const LogFacts& facts);
 

@@ -24,7 +24,8 @@ struct Rebuilt {
   std::vector<std::string> risks;
   // Those that may really have lost some. They raise the loss mark.
   std::vector<uint32_t> lossy_shards;
-  std::optional<std::string> assumption;  // about the number of replicas
+  // About the number of replicas, and about the window.
+  std::optional<std::string> assumption;
   // No lease that the lost store knew of is longer.
   uint64_t old_lease_us = 0;
 };

@@ -32,7 +32,11 @@ class RecoveredReplicas {
 
   proto::Policy DefaultPolicy() const;
   // Gives the shard, which has its epoch, its policy and the next one.
+  // The window of that policy bounds the versions that may have been given.
   void SetPolicies(proto::StoredShard* shard) const;
+  // Returns true if a process, a pool or the old store knows the window of the
+  // shard's epoch.
+  bool KnowsWindow(const proto::StoredShard& shard) const;
   // The lowest `min_replicas` with which the shard may have acknowledged
   // writes.
   uint32_t MinCopies(const proto::StoredShard& shard) const;
@@ -41,6 +45,8 @@ class RecoveredReplicas {
   // Pools store this one setting, so it survives the restart of all servers.
   void TakeSyncsFromPools(const proto::StoredShard& shard,
                           proto::Policy* policy, proto::Policy* next) const;
+  // The largest that any pool has stored for the shard; 0: none has.
+  uint64_t WindowOfPools(uint32_t shard) const;
   proto::Policy PolicyOfFlags(uint32_t replicas) const;
   // Null: no old store has the shard.
   const proto::StoredShard* OldShard(uint32_t shard) const;
