@@ -72,7 +72,12 @@ class Cluster {
   bool IsWhole();
   // The same, but some may lack values whose metadata they have.
   bool IsComplete();
-  // All members of a shard have lost power, and their disks lagged.
+  // A record at `lsn` has become corrupt on a server that is down. If the epoch
+  // has spare syncs, the next cut may remove commits from there on, provided
+  // that it leaves a member out and skips their versions.
+  void NoteCorruptEnd(ShardId shard, Lsn lsn);
+  // All members of a shard have lost power, and their disks lagged. Or a
+  // corrupt end has taken writes.
   struct PowerLoss {
     uint32_t shard = 0;
     checkers::LostVersions lost;
@@ -125,8 +130,8 @@ class Cluster {
     return *coordinators_[node == with_former_ ? 1 - leader_ : leader_];
   }
   void StreamBreaks(ServerNode& server);
-  // When the next message of a stream arrives; -1: it is lost.
   void OnConfiguration(const proto::StoredShard& stored);
+  // When the next message of a stream arrives; -1: it is lost.
   int64_t Arrival(uint32_t from, uint32_t to, int64_t* last_ns);
   SimClock MakeClock();
 
@@ -153,8 +158,11 @@ class Cluster {
   struct Configured {
     int64_t at_ns = 0;
     int members = 0;
+    Lsn corrupt_from = kMaxLsn;  // see NoteCorruptEnd
   };
   std::map<uint32_t, Configured> configured_;  // by shard, the last
+  uint32_t kept_shards_ =
+      0;  // the others are children that have not taken over
   std::string failure_;
   checkers::Watermarks watermarks_;
 };

@@ -4,7 +4,8 @@
 // change.
 //
 // Harm is done only while all replicas are complete, and every record keeps an
-// intact copy. So no acknowledged write may be lost.
+// intact copy. So no acknowledged write may be lost, except with spare syncs
+// (Cluster::NoteCorruptEnd).
 //
 // Thread-safety: none. Ownership: the cluster outlives it.
 #ifndef WHALE_SIM_POOL_FAULTS_H_

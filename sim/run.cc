@@ -19,6 +19,7 @@
 #include "sim/checkers/transfers.h"
 #include "sim/checkers/updates.h"
 #include "sim/clock_faults.h"
+#include "sim/disks/old_pools.h"
 #include "sim/failover/false_alarms.h"
 #include "sim/failover/paused_hosts.h"
 #include "sim/final_operations.h"
@@ -36,6 +37,7 @@
 #include "sim/stop_faults.h"
 #include "sim/store_faults.h"
 #include "sim/updater.h"
+#include "sim/upgrades.h"
 
 namespace whale::sim {
 namespace {
@@ -77,6 +79,7 @@ class Run {
     store_faults_ = std::make_unique<StoreFaults>(cluster_.get(), seed);
     stop_faults_ =
         std::make_unique<StopFaults>(cluster_.get(), workload_.get(), seed);
+    upgrades_ = std::make_unique<Upgrades>(cluster_.get(), seed);
     false_alarms_ =
         std::make_unique<FalseAlarms>(cluster_.get(), workload_.get(), seed);
     paused_hosts_ =
@@ -165,6 +168,7 @@ class Run {
   std::unique_ptr<Operator> operator_;
   std::unique_ptr<StoreFaults> store_faults_;
   std::unique_ptr<StopFaults> stop_faults_;
+  std::unique_ptr<Upgrades> upgrades_;
   std::unique_ptr<FalseAlarms> false_alarms_;
   std::unique_ptr<PausedHosts> paused_hosts_;
   std::unique_ptr<Reorderer> reorderer_;
@@ -427,6 +431,7 @@ bool Run::Safety() {
   if (options_.with_operator) operator_->Start();
   if (options_.replaces_store) store_faults_->Start();
   if (options_.stops_servers) stop_faults_->Start();
+  if (options_.upgrades) upgrades_->Start(options_.safety_ns);
   if (options_.false_alarms) false_alarms_->Start();
   if (options_.pauses_hosts) paused_hosts_->Start();
   if (options_.reorders_chains) reorderer_->Start();
@@ -462,6 +467,7 @@ bool Run::Heal() {
   link_faults_->Stop();
   clock_faults_->Stop();
   stop_faults_->Stop();
+  upgrades_->Stop();
   false_alarms_->Stop();
   paused_hosts_->Stop();
   faults_->Heal();
@@ -471,8 +477,9 @@ bool Run::Heal() {
   routes_->Stop();
   store_faults_->Stop();
   if (RunUntil(kQuietNs, [this] {
-        return stop_faults_->AreOver() && workload_->Quiet() &&
-               updater_->is_quiet() && (bank_ == nullptr || bank_->is_quiet());
+        return stop_faults_->AreOver() && upgrades_->AreOver() &&
+               workload_->Quiet() && updater_->is_quiet() &&
+               (bank_ == nullptr || bank_->is_quiet());
       })) {
     return true;
   }
@@ -652,6 +659,10 @@ Report Run::Go() {
       FinalLists() && FinalScans() && FinalWrites() && LogsAreIdentical();
   // Clients' histories must be right also where liveness failed.
   if (healthy || report_.result == Result::kLiveness) Check();
+  if (report_.result == Result::kOk && options_.has_old_pools) {
+    const std::string problem = OldPools(cluster_.get()).Run();
+    if (!problem.empty()) Fails(Result::kSafety, problem + State());
+  }
   report_.trace_hash = world_.trace_hash();
   report_.virtual_ns = world_.now_ns();
   report_.events = world_.events();

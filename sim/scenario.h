@@ -53,6 +53,8 @@ struct ScenarioOptions {
   bool reorders_chains = false;  // see links/reorderer.h
   bool stops_servers = false;    // see stop_faults.h
   bool tears_writes = false;     // at the end; see pool_faults.h
+  bool has_old_pools = false;    // at the end; see disks/old_pools.h
+  bool upgrades = false;         // see upgrades.h
   bool has_host_routes = false;  // primary::HostRoute has records to route
   bool has_long_values = false;  // many, and a client that only reads
   bool changes_delays = false;   // see network/routes.h

@@ -33,6 +33,13 @@ void Watermarks::ForgetBefore(uint32_t shard, uint64_t epoch) {
   epochs.erase(epochs.begin(), epochs.lower_bound(epoch));
 }
 
+void Watermarks::ForgetSkipped(uint32_t shard, uint64_t epoch,
+                               uint64_t unused_from) {
+  std::erase_if(shards_[shard].epochs, [=](const auto& earlier) {
+    return earlier.first < epoch && earlier.second.committed <= unused_from;
+  });
+}
+
 void Watermarks::BeginAnew(uint32_t shard, uint64_t epoch) {
   ForgetBefore(shard, epoch);
   Shard& state = shards_[shard];
@@ -78,7 +85,7 @@ void Watermarks::CheckProgress(const ReplicaSays& now) {
   not_back("committed", before.committed, now.committed);
   not_back("applied", before.applied, now.applied);
   not_back("replicated", before.replicated, now.replicated);
-  not_back("time", before.time, now.time);
+  if (!before.time_may_restart) not_back("time", before.time, now.time);
 }
 
 void Watermarks::CheckStarts(const ReplicaSays& now, Shard* shard) {
@@ -134,7 +141,10 @@ void Watermarks::CheckEpoch(const ReplicaSays& now, Shard* shard) {
 }
 
 void Watermarks::CheckTime(const ReplicaSays& now, Shard* shard) {
-  if (!now.primary || now.phase != ReplicaSays::Phase::kActive) return;
+  if (!now.primary || now.phase != ReplicaSays::Phase::kActive ||
+      now.time_may_restart) {
+    return;
+  }
   Epoch& epoch = shard->epochs[now.epoch];
   epoch.least_time = std::min(epoch.least_time, now.time);
   epoch.latest_time = std::max(epoch.latest_time, now.time);

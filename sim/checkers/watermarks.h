@@ -44,6 +44,8 @@ struct ReplicaSays {
   uint64_t replicated = 0;  // primary
   uint64_t log_bytes = 0;   // of the segments it holds
   uint64_t time = 0;        // keys that expire up to then are absent
+  // The time of a split's child begins again whenever its copy does.
+  bool time_may_restart = false;
   std::vector<std::pair<uint64_t, uint64_t>> starts;  // epoch, position
 };
 
@@ -57,6 +59,9 @@ class Watermarks {
   void Observe(const ReplicaSays& now);
   // Writes of earlier epochs of the shard were lost: they bind nobody any more.
   void ForgetBefore(uint32_t shard, uint64_t epoch);
+  // As ForgetBefore, but only for epochs that have committed nothing beyond
+  // `unused_from`. The shard skips the versions below it.
+  void ForgetSkipped(uint32_t shard, uint64_t epoch, uint64_t unused_from);
   // The child of a split, which has served nothing yet, has an empty log from
   // this epoch on. Replicas that are still in earlier ones are of another log.
   void BeginAnew(uint32_t shard, uint64_t epoch);

@@ -46,6 +46,32 @@ TEST_F(WatermarksTest, DurableIsAnnounced) {
   Fails(state, "durable 2016 is above announced 2000");
 }
 
+TEST_F(WatermarksTest, CutMayRemoveOnlyCommitsWhoseVersionsAreSkipped) {
+  Fits(Active(1, 1, 2000));
+  ReplicaSays cut = Active(2, 2, 1500);
+  cut.starts.emplace_back(2, 1500);
+  Watermarks skipped = watermarks_;
+  skipped.ForgetSkipped(/*shard=*/0, /*epoch=*/2, /*unused_from=*/2000);
+  skipped.Observe(cut);
+  EXPECT_EQ(skipped.verdict().problem, "");
+  watermarks_.ForgetSkipped(/*shard=*/0, /*epoch=*/2, /*unused_from=*/1999);
+  Fails(cut, "had committed up to 2000");
+}
+
+TEST_F(WatermarksTest, TimeOfAChildCountsOnceItHasTakenOver) {
+  const auto primary = [](uint32_t epoch, uint64_t time, bool may_restart) {
+    ReplicaSays state = Active(/*server=*/epoch, epoch, 2000);
+    state.primary = true;
+    state.time = time;
+    state.time_may_restart = may_restart;
+    return state;
+  };
+  Fits(primary(1, 70, true));
+  Fits(primary(2, 0, true));
+  Fits(primary(2, 50, false));
+  Fails(primary(3, 0, false), "after an epoch that reached 50");
+}
+
 TEST_F(WatermarksTest, ReplicatedIsDurable) {
   ReplicaSays state = Active(1, 1, 2000);
   state.primary = true;

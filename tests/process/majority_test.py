@@ -4,9 +4,11 @@ with the loss of one disk.
 
   majority_test.py WHALE
 
-  WHALE_POWER_CUTS     the number of power cuts; after every second one, a disk is lost
+  WHALE_POWER_CUTS     the number of power cuts; after every second one, a disk is lost, and after
+                       some others, a server boots late
   WHALE_POWER_SEED     draws other cuts
-  WHALE_LAST_RELEASE   another `whale`, whose client verifies the cluster
+  WHALE_LAST_RELEASE   another `whale`, which some servers run after each cut, and whose client
+                       verifies the cluster
 """
 import os
 import random
@@ -26,12 +28,12 @@ from support.processes import DEADLINE_SECONDS, run, wait_for  # noqa: E402
 sdk = import_sdk(WHALE)
 CUTS = int(os.environ.get("WHALE_POWER_CUTS", sample_or_full(4, 24)))
 SEED = int(os.environ.get("WHALE_POWER_SEED", 1))
-CLIENT = os.environ.pop("WHALE_LAST_RELEASE", WHALE)
+LAST_RELEASE = os.environ.pop("WHALE_LAST_RELEASE", WHALE)
 SIZES = (0, 100, 450, 1000, 3900, 4100, 9000, 70_000)
 
 
 class MajorityTest(unittest.TestCase):
-    def start(self, *flags, servers=SERVERS, loses_power=True):
+    def start(self, *flags, servers=SERVERS, loses_power=True, founder=WHALE):
         # Domain disk refuses a tmpfs, which /tmp may be.
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp")))
         cluster = self.cluster = self.enterContext(Cluster(WHALE, self.directory, PORT))
@@ -41,7 +43,7 @@ class MajorityTest(unittest.TestCase):
         cluster.coordinator_flags += ["--syncs", "majority", *flags]
         cluster.disks = {server: VolatileDisk(self.pool(server)) if loses_power else Disk()
                          for server in servers}
-        cluster.start(COORDINATOR, *servers)
+        cluster.start(COORDINATOR, *servers, whale=founder)
         cluster.wait_until_served_by(*servers)
         return cluster
 
@@ -56,7 +58,7 @@ class MajorityTest(unittest.TestCase):
         self.cluster.processes.clear()
 
     def test_power_cuts_beside_a_stalled_disk_lose_nothing(self):
-        cluster = self.start()
+        cluster = self.start(founder=LAST_RELEASE)
         ledger, draws = Ledger(cluster.address, SEED), random.Random(SEED)
         lost_sectors = 0
         for cut in range(CUTS):
@@ -75,14 +77,52 @@ class MajorityTest(unittest.TestCase):
             for disk in disks:
                 share = draws.choice((1, 1, 0.5, 0.1))
                 lost_sectors += disk.lose_power(lambda _: draws.random() < share)
+            *early, late = draws.sample(SERVERS, len(SERVERS))
             if cut % 2 == 1:
-                cluster.wipe(draws.choice(SERVERS))
-            cluster.start()
+                cluster.wipe(late)
+            cluster.start(COORDINATOR)
+            for server in early:
+                cluster.start(server, whale=draws.choice((WHALE, LAST_RELEASE)))
+            if cut % 4 == 2:
+                cluster.wait_until_served_by(*early)
+            cluster.start(late, whale=draws.choice((WHALE, LAST_RELEASE)))
             cluster.wait_until_served_by(*SERVERS)
             self.assertEqual(ledger.check(SERVERS), [])
             self.assertEqual(self.shard()["lost_writes"], [])
         print(f"{CUTS} cuts, {ledger.acknowledged} writes, {lost_sectors} lost sectors")
         self.assertGreater(lost_sectors, 0)
+
+    def test_snapshots_beside_a_lagging_disk_need_consent_and_name_the_loss(self):
+        cluster = self.start()
+        with sdk.connect(cluster.address, timeout=DEADLINE_SECONDS) as client:
+            client.put("before", "the snapshots")
+            client.wait_replicated()
+            cluster.pause(1, 2)
+            for server in (1, 2):
+                run("cp", "--sparse=always", self.pool(server), self.directory / f"copy-{server}")
+            cluster.resume(1, 2)
+            cluster.wait_until_served_by(*SERVERS)
+            for key in ("first", "second", "third"):
+                client.put(key, "on all disks")
+                client.wait_replicated()
+            cluster.disks[3].stall()
+            lost = client.put("last", "on two disks")
+            self.power_off()
+        for disk in cluster.disks.values():
+            disk.lose_power(lambda _: True)
+        for server in (1, 2):
+            (self.directory / f"copy-{server}").replace(self.pool(server))
+
+        cluster.start()
+        wait_for("the advice", lambda: any("--min-replicas 1" in warning
+                                           for warning in cluster.status().get("warnings", ())))
+        self.assertFalse(cluster.status()["all_active"])
+        cluster.tool("admin", "set-policy", "--min-replicas", 1, "--shards", 0)
+        cluster.wait_until_served_by(*SERVERS)
+        self.assertEqual(len(self.shard()["lost_writes"]), 1)
+        with sdk.connect(cluster.address, timeout=DEADLINE_SECONDS) as client:
+            self.assertIsNotNone(client.get("third"))
+            self.assertGreater(client.put("next", "write"), lost)
 
     def test_status_and_dump_know_that_a_disk_lags(self):
         cluster = self.start()
@@ -117,7 +157,7 @@ class MajorityTest(unittest.TestCase):
         cluster = self.start("--replicas", "5", "--min-replicas", "3", servers=servers,
                              loses_power=False)
         verify = cluster.spawn("verify", "bench", "verify", "--seconds", 3600, "--rate", 500,
-                               "--timeout", "60s", whale=CLIENT)
+                               "--timeout", "60s", whale=LAST_RELEASE)
         draws = random.Random(SEED)
         for syncs in ("majority", "all") * sample_or_full(2, 10):
             for server in draws.sample(servers, 2):
