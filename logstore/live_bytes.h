@@ -26,6 +26,7 @@
 #include "logstore/index.h"
 #include "logstore/pool.h"
 #include "logstore/record.h"
+#include "logstore/slot_gaps.h"
 
 namespace whale::logstore {
 
@@ -36,7 +37,6 @@ class LiveBytes {
     uint64_t tombstones = 0;    // bytes of them
     uint64_t expiring = 0;      // records with a lifetime, tombstones excluded
     uint64_t deleted_keys = 0;  // tombstones that are in the index
-    uint64_t large = 0;         // bytes of records above large_bytes()
   };
 
   // Keys with the reserved prefix, tombstones excluded.
@@ -50,8 +50,8 @@ class LiveBytes {
   explicit LiveBytes(const Pool& pool)
       : base_(pool.SlotBase(0)),
         shift_(std::countr_zero(pool.geometry().segment_bytes)),
-        large_bytes_(pool.geometry().segment_bytes / 64),
-        slots_(pool.geometry().segment_slots) {}
+        slots_(pool.geometry().segment_slots),
+        gaps_(pool.geometry().segment_bytes, pool.geometry().segment_slots) {}
 
   // The record, which is in a slot of the shard, counts from now on.
   [[gnu::always_inline]] void Add(const RecordHeader& record) {
@@ -67,14 +67,14 @@ class LiveBytes {
     total_.live -= slots_[slot].live;
     total_.tombstones -= slots_[slot].tombstones;
     total_.deleted_keys -= slots_[slot].deleted_keys;
-    total_.large -= slots_[slot].large;
+    gaps_.Clear(slot);
     slots_[slot] = {};
   }
 
   const Use& Of(uint32_t slot) const { return slots_[slot]; }
   // The sum over all slots.
   const Use& total() const { return total_; }
-  uint64_t large_bytes() const { return large_bytes_; }
+  const SlotGaps& gaps() const { return gaps_; }
   const Reserved& reserved() const { return reserved_; }
   // No record that counts expires before this time.
   uint64_t min_expiry() const { return std::min(min_swept_, next_expiry()); }
@@ -95,9 +95,10 @@ class LiveBytes {
     if (IsTombstone(record)) {
       // The value of an expired key is not copied any more.
       const bool expired = (record.flags & kFlagExpired) != 0;
-      const auto bytes =
-          sign * static_cast<int64_t>(RecordBytes(
-                     record.key_bytes, expired ? 0 : record.value_bytes));
+      const uint64_t kept_bytes =
+          RecordBytes(record.key_bytes, expired ? 0 : record.value_bytes);
+      const auto bytes = sign * static_cast<int64_t>(kept_bytes);
+      CountGap(at, kept_bytes, sign);
       use.live += bytes;
       total_.live += bytes;
       use.tombstones += bytes;
@@ -111,9 +112,8 @@ class LiveBytes {
     const auto bytes = sign * static_cast<int64_t>(OwnBytes(record));
     use.live += bytes;
     total_.live += bytes;
-    if (OwnBytes(record) > large_bytes_) [[unlikely]] {
-      use.large += bytes;
-      total_.large += bytes;
+    if (gaps_.IsLarge(OwnBytes(record))) [[unlikely]] {
+      CountLarge(record, sign);
     }
     if (record.key_bytes != 0 && KeyOf(record)[0] == kReservedPrefix[0]) {
       CountReserved(record, sign);
@@ -130,6 +130,15 @@ class LiveBytes {
     }
   }
 
+  // `at`: the record's offset from the first slot.
+  [[gnu::always_inline]] void CountGap(size_t at, uint64_t bytes,
+                                       int64_t sign) {
+    if (gaps_.IsLarge(bytes)) [[unlikely]] {
+      gaps_.Count(static_cast<uint32_t>(at >> shift_), bytes, sign);
+    }
+  }
+
+  [[gnu::noinline]] void CountLarge(const RecordHeader& record, int64_t sign);
   [[gnu::noinline]] void CountExpired(const RecordHeader& record, int64_t sign);
   // Replaces the record's bytes by those of its tombstone, or undoes that.
   void CountAsTombstone(const RecordHeader& record, int64_t sign);
@@ -146,8 +155,8 @@ class LiveBytes {
 
   const std::byte* const base_;
   const int shift_;
-  const uint64_t large_bytes_;
   std::vector<Use> slots_;
+  SlotGaps gaps_;
   Use total_;
   Reserved reserved_;
   // Keys before `position_` are swept up to `sweep_ms_`, the others up to

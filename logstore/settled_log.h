@@ -76,9 +76,6 @@ class SettledLog {
   // The least `clean_since` of all slots but `except`; kMaxLsn if there is
   // none.
   Lsn CleanSince(uint32_t except) const;
-  // Bytes that stay unused at the end of a slot: a mean in which the last slots
-  // count most.
-  uint64_t waste_bytes() const { return waste_bytes_; }
 
   // The record at `offset` of a slot whose first `bytes` hold records; nullptr
   // behind the last one, and where there should be one and is none: then
@@ -103,7 +100,6 @@ class SettledLog {
   uint64_t published_ = 0;     // bytes of the open slot
   uint64_t written_back_ = 0;  // the same; no fewer
   uint64_t uncounted_ = 0;     // bytes appended since StartWriting last counted
-  uint64_t waste_bytes_ = 0;
 };
 
 // Makes a settled record dead in its place: a restart passes over it. Durable

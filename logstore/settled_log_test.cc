@@ -91,23 +91,9 @@ TEST_F(SettledLogTest, FullSlotIsFollowedByAnother) {
   for (uint64_t i = 1; i <= 5; ++i)
     ASSERT_NE(Append(i * 16, "k", 1900), nullptr);
   EXPECT_EQ(log_->slots().size(), 2u);
-  EXPECT_GT(log_->waste_bytes(), 0u);
-  EXPECT_LE(log_->waste_bytes(), 4096 - 2 * RecordBytes(1, 1900));
   log_->Publish();
   Reopen();
   EXPECT_THAT(Visit(), ::testing::UnorderedElementsAre(16, 32, 48, 64, 80));
-}
-
-// Waste lowers the capacity. A full pool would then refuse even replacements,
-// and close no further slot that corrects the mean.
-TEST_F(SettledLogTest, SlotThatANoteClosesIsNoWaste) {
-  ASSERT_NE(Append(16, "k", 2500), nullptr);
-  std::string note = Put(32, "", 2000);
-  reinterpret_cast<RecordHeader*>(note.data())->type = RecordType::kSessionNote;
-  bool damaged = false;
-  ASSERT_NE(log_->Append(HeaderOf(note), Lsn(32), &damaged, 0), nullptr);
-  EXPECT_EQ(log_->slots().size(), 1u);
-  EXPECT_EQ(log_->waste_bytes(), 0u);
 }
 
 TEST_F(SettledLogTest, AppendSaysWhenNoSlotIsFree) {

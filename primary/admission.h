@@ -6,6 +6,7 @@
 #ifndef WHALE_PRIMARY_ADMISSION_H_
 #define WHALE_PRIMARY_ADMISSION_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 
@@ -55,12 +56,18 @@ class Admission {
   const Room& room() const { return room_; }
   // Largest segment number that all replicas have.
   void set_writable_segment(uint64_t number) { writable_segment_ = number; }
-  void set_room(const Room& room) { room_ = room; }
+  void set_room(const Room& room) {
+    room_ = room;
+    if (large_end_ > room.counted) ReserveForGaps(large_end_ - room.counted);
+  }
   // Writes wait while the log ends at or after `limit`, as for a full window.
   void set_end_limit(Lsn limit) { end_limit_ = limit; }
   void set_replicated(Lsn replicated) { replicated_ = replicated; }
 
  private:
+  void ReserveForGaps(uint64_t bytes) {
+    room_.for_puts -= std::min(room_.for_puts, bytes);
+  }
   bool IsWindowFull() const {
     return WindowBytes() >= options_.window_bytes ||
            state_->log.end() >= end_limit_;
@@ -73,6 +80,9 @@ class Admission {
   std::optional<WaitReason> waits_for_;
   uint64_t writable_segment_ = 0;
   Room room_;
+  // The end of the last large record. With their gaps, large records may take
+  // twice their bytes, so the uncounted log up to here counts twice.
+  Lsn large_end_;
   Lsn replicated_;
   Lsn end_limit_ = kMaxLsn;
 };

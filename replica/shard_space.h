@@ -41,8 +41,9 @@ class ShardSpace {
   explicit ShardSpace(const ShardData* state) : state_(state) {}
 
   // --- Capacity ---
-  // Bytes of live records that the shard's slots can hold. With more, cleaning
-  // finds no room.
+  // Bytes of records like the live ones that the shard's slots can hold, in
+  // whatever order they are written (logstore/slot_gaps.h). It depends only on
+  // the live records and the number of slots.
   uint64_t capacity() const;
   // Live bytes in 1/1000 of the capacity.
   uint32_t fullness() const;

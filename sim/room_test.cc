@@ -126,6 +126,63 @@ TEST_F(RoomTest, FullPoolsTakeWritesThatAddNoDataAndKeepCleaning) {
   EXPECT_EQ(Put("new", std::string(3000, 'w')), absl::OkStatus());
 }
 
+// The largest value has half of a segment, as in a default pool.
+TEST_F(RoomTest, PoolsThatAreFullOfMixedSizesAgreeAndTakeWritesThatAddNoData) {
+  for (uint64_t seed = 1; seed <= 4; ++seed) {
+    SCOPED_TRACE(seed);
+    ClusterSetup setup;
+    setup.shards = 1;
+    setup.segment_bytes = 32 << 10;
+    setup.segment_slots = 24;
+    Form(seed, setup);
+    Prng& random = world_->random();
+    std::vector<std::string> values;
+    const auto key = [](size_t i) { return "key" + std::to_string(i); };
+    absl::Status status;
+    while (status.ok()) {
+      const size_t bytes = (setup.segment_bytes / 2) >> random.Below(2 * seed);
+      status = Put(key(values.size()), std::string(bytes, 'v'));
+      if (status.ok()) values.emplace_back(bytes, 'w');
+    }
+    ASSERT_TRUE(absl::IsResourceExhausted(status)) << status;
+    const auto fullness_at = [this](size_t index) {
+      Run(kSecond);
+      return cluster_->server(index)
+          .server()
+          ->last_report()
+          .shards(0)
+          .fullness();
+    };
+    const uint32_t full = fullness_at(0);
+    EXPECT_NE(cluster_->coordinator().Warnings().find("refuses puts from"),
+              std::string::npos);
+    for (int i = 0; i < 200; ++i) {
+      if (i == 100) {
+        cluster_->CrashServer(2, /*power=*/false);
+        cluster_->server(2).LosePool();
+        cluster_->StartServer(2);
+        Run(5 * kSecond);
+        ASSERT_TRUE(cluster_->IsWhole());
+      }
+      const size_t n = random.Below(values.size());
+      ASSERT_EQ(Put(key(n), values[n]), absl::OkStatus()) << i;
+    }
+    for (size_t index = 0; index < 3; ++index) {
+      EXPECT_NEAR(fullness_at(index), full, 2) << index;
+    }
+    for (size_t n = 0; n + 2 < values.size(); n += 3) {
+      ASSERT_EQ(Do({.type = OperationType::kSetLifetime,
+                    .key = key(n),
+                    .lifetime_ms = 1'000'000})
+                    .status,
+                absl::OkStatus());
+      ASSERT_EQ(Put(key(n + 1), "x"), absl::OkStatus());
+      ASSERT_EQ(Do(OperationType::kDelete, key(n + 2)).status,
+                absl::OkStatus());
+    }
+  }
+}
+
 TEST_F(RoomTest, MoreServersHaveRoomForMoreData) {
   ClusterSetup setup;
   setup.servers = 4;
