@@ -76,6 +76,9 @@ class HostileFabric final : public Fabric {
   int64_t RoundTripNs(ConnectionId connection) override {
     return provider_->RoundTripNs(connection);
   }
+  int64_t QuietNs(ConnectionId connection) override {
+    return provider_->QuietNs(connection);
+  }
   int64_t UnacknowledgedNs(ConnectionId connection) override {
     return provider_->UnacknowledgedNs(connection);
   }

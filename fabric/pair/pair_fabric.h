@@ -84,6 +84,9 @@ class PairFabric : public Fabric {
   int64_t RoundTripNs(ConnectionId connection) override {
     return Owner(connection).RoundTripNs(Inner(connection));
   }
+  int64_t QuietNs(ConnectionId connection) override {
+    return Owner(connection).QuietNs(Inner(connection));
+  }
   int64_t UnacknowledgedNs(ConnectionId connection) override {
     return Owner(connection).UnacknowledgedNs(Inner(connection));
   }

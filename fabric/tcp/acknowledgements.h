@@ -13,7 +13,7 @@ class Acknowledgements {
  public:
   // Always for the same socket. Returns 0 if the kernel does not tell.
   static int64_t RoundTripNs(int socket);
-  // See ClientEnd::QuietNs.
+  // See Fabric::QuietNs.
   int64_t QuietNs(int socket, bool is_in_frame);
   int64_t UnacknowledgedNs(int socket);
   bool WaitsForLink(int socket);

@@ -92,21 +92,21 @@ TEST_F(TcpClientEndTest, BusyClientNoticesTheEndOfAnIdleConnection) {
 TEST_F(TcpClientEndTest, PeerIsQuietSinceItsLastBytesUnlessTheyAreUnread) {
   constexpr int64_t kTickNs = 10'000'000;  // the longest that a kernel has
   const ConnectionId connection = client_.connections[0];
-  while (end_.QuietNs(connection) < 5 * kTickNs) server_.Poll();
+  while (client_.fabric->QuietNs(connection) < 5 * kTickNs) server_.Poll();
   const int64_t sent_ns = BootClock().NowNs();
   client_.Send(0, "request");
   server_.Send(0, "reply");
   while (client_.messages.empty()) client_.Poll();
-  const int64_t quiet_ns = end_.QuietNs(connection);
+  const int64_t quiet_ns = client_.fabric->QuietNs(connection);
   EXPECT_LE(quiet_ns, BootClock().NowNs() - sent_ns + 3 * kTickNs);
 
   client_.Send(0, "request");
   server_.Send(0, "reply");
-  while (end_.QuietNs(connection) > 0) server_.Poll();
+  while (client_.fabric->QuietNs(connection) > 0) server_.Poll();
   PauseClient(2 * kTickNs);
-  EXPECT_EQ(end_.QuietNs(connection), 0);
+  EXPECT_EQ(client_.fabric->QuietNs(connection), 0);
   client_.fabric->Close(connection);
-  EXPECT_EQ(end_.QuietNs(connection), INT64_MAX);
+  EXPECT_EQ(client_.fabric->QuietNs(connection), INT64_MAX);
 }
 
 TEST_F(TcpClientEndTest, WakeBringsALookAtOnce) {

@@ -45,11 +45,15 @@ ValueBuffers::~ValueBuffers() {
   if (region_.value != 0) fabric_->Deregister(region_);
 }
 
+uint64_t ValueBuffers::TakenBy(fabric::ConnectionId client) const {
+  const auto found = taken_bytes_.find(client);
+  return found == taken_bytes_.end() ? 0 : found->second;
+}
+
 bool ValueBuffers::MayTake(fabric::ConnectionId client,
                            uint64_t length_bytes) const {
-  const auto found = taken_bytes_.find(client);
-  const uint64_t taken = found == taken_bytes_.end() ? 0 : found->second;
-  return taken + RoundUp(length_bytes, kGranuleBytes) <= most_per_client_bytes_;
+  return TakenBy(client) + RoundUp(length_bytes, kGranuleBytes) <=
+         most_per_client_bytes_;
 }
 
 std::shared_ptr<std::byte> ValueBuffers::Take(fabric::ConnectionId client,
@@ -59,6 +63,7 @@ std::shared_ptr<std::byte> ValueBuffers::Take(fabric::ConnectionId client,
   const std::optional<uint64_t> offset = ranges_.Take(length);
   if (!offset) return nullptr;
   taken_bytes_[client] += length;
+  all_taken_bytes_ += length;
   return {memory_.data() + *offset,
           [this, client, offset = *offset, length](std::byte*) {
             GiveBack(client, offset, length);
@@ -76,6 +81,7 @@ void ValueBuffers::GiveBack(fabric::ConnectionId client, uint64_t offset,
   ranges_.Free(offset, length_bytes);
   const auto taken = taken_bytes_.find(client);
   taken->second -= length_bytes;
+  all_taken_bytes_ -= length_bytes;
   if (taken->second == 0) taken_bytes_.erase(taken);
 }
 

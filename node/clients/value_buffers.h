@@ -38,6 +38,8 @@ class ValueBuffers {
   // gone; nullptr at either bound, or if no free range is that long.
   std::shared_ptr<std::byte> Take(fabric::ConnectionId client,
                                   uint64_t length_bytes);
+  uint64_t TakenBy(fabric::ConnectionId client) const;
+  uint64_t taken_bytes() const { return all_taken_bytes_; }
   // Returns room for small READs whose bytes nobody looks at. Any number of
   // them may use it at a time.
   std::shared_ptr<std::byte> scratch() const;
@@ -53,6 +55,7 @@ class ValueBuffers {
   const uint64_t most_per_client_bytes_;
   fabric::RegionId region_;
   RangeAllocator ranges_;
+  uint64_t all_taken_bytes_ = 0;
   absl::flat_hash_map<fabric::ConnectionId, uint64_t> taken_bytes_;  // never 0
 };
 

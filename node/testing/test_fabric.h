@@ -29,6 +29,7 @@ class TestFabric final : public fabric::Fabric {
   std::deque<Posted> posted;  // by connections that are not closed
   std::vector<Sent> sent;
   std::vector<fabric::ConnectionId> closed;
+  std::vector<fabric::ConnectionId> sending;  // whose peers' bytes arrive
 
   // Takes the oldest request that `connection` posted.
   // REQUIRES: there is one.
@@ -82,6 +83,9 @@ class TestFabric final : public fabric::Fabric {
   }
   fabric::FlushMethod flush_method(fabric::ConnectionId) const override {
     return fabric::FlushMethod::kNone;
+  }
+  int64_t QuietNs(fabric::ConnectionId connection) override {
+    return std::ranges::count(sending, connection) > 0 ? 0 : INT64_MAX;
   }
   size_t FreeSlots(fabric::ConnectionId) const override { return 64; }
   fabric::PostResult Post(
