@@ -18,8 +18,6 @@ namespace {
 
 // The size of the buffer while no request is long.
 constexpr size_t kUsualBytes = 16 * 1024;
-// The buffer grows, or its content moves to the front, when less room is left.
-constexpr size_t kLeastRoomBytes = 4 * 1024;
 // As in Redis: longer strings are an error of the protocol.
 constexpr int64_t kMaxStringBytes = 512 << 20;
 // Bounds the work that is done in vain for a request that is not whole.
@@ -47,25 +45,42 @@ constexpr int64_t kMaxWholeStrings = 1024;
 
 }  // namespace
 
+// A string whose length is known gets its space at once. Otherwise the buffer
+// doubles, so that a request with many strings is moved rarely.
+size_t RequestParser::WantedBytes() const {
+  const size_t begin = is_delivered_ ? position_ : begin_;
+  const size_t used = end_ - begin;
+  const size_t known =
+      length_ > 0 && !is_skipping_ ? position_ - begin + length_ : 0;
+  return std::max({kUsualBytes, std::min(2 * used, max_request_bytes_),
+                   std::max(used, known) + kLeastRoomBytes});
+}
+
+void RequestParser::MoveContent(size_t capacity) {
+  const size_t used = end_ - begin_;
+  if (capacity != capacity_) {
+    std::unique_ptr<char[]> other(new char[capacity]);
+    if (used > 0) std::memcpy(other.get(), at(begin_), used);
+    buffer_ = std::move(other);
+    capacity_ = capacity;
+  } else {
+    std::memmove(buffer_.get(), at(begin_), used);
+  }
+  position_ -= begin_;
+  begin_ = 0;
+  end_ = used;
+}
+
 std::span<char> RequestParser::Room() {
   FinishRequest();
-  const size_t used = end_ - begin_;
-  if (capacity_ - end_ < kLeastRoomBytes) {
-    // Doubles, so that a long string is moved rarely.
-    const size_t wanted = std::max(2 * used, kUsualBytes);
-    if (capacity_ < wanted) {
-      std::unique_ptr<char[]> larger(new char[wanted]);
-      if (used > 0) std::memcpy(larger.get(), at(begin_), used);
-      buffer_ = std::move(larger);
-      capacity_ = wanted;
-    } else {
-      std::memmove(buffer_.get(), at(begin_), used);
-    }
-    position_ -= begin_;
-    begin_ = 0;
-    end_ = used;
-  }
+  if (capacity_ - end_ < kLeastRoomBytes) MoveContent(NextBufferBytes());
   return {at(end_), capacity_ - end_};
+}
+
+void RequestParser::Shrink() {
+  FinishRequest();
+  const size_t enough = std::max(kUsualBytes, 2 * (end_ - begin_));
+  if (capacity_ > enough) MoveContent(enough);
 }
 
 void RequestParser::Append(std::string_view bytes) {

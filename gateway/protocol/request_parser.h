@@ -8,6 +8,7 @@
 #ifndef WHALE_GATEWAY_PROTOCOL_REQUEST_PARSER_H_
 #define WHALE_GATEWAY_PROTOCOL_REQUEST_PARSER_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -40,6 +41,9 @@ class RequestParser {
   // The first `bytes` of the last Room have been filled.
   void Filled(size_t bytes) { end_ += bytes; }
   void Append(std::string_view bytes);
+  // Frees what earlier requests have left of a long buffer. As Room, it ends
+  // the validity of arguments().
+  void Shrink();
 
   Result Next();
   // The words of the last kRequest; never empty. Valid until Next or Room is
@@ -59,8 +63,24 @@ class RequestParser {
   const std::string& error() const { return error_; }
 
   size_t buffer_bytes() const { return capacity_; }
+  // Returns an upper bound of buffer_bytes() after the next Room.
+  size_t NextBufferBytes() const {
+    return capacity_ - end_ >= kLeastRoomBytes
+               ? capacity_
+               : std::max(capacity_, WantedBytes());
+  }
+  // Returns true if the buffer has space for the rest of a string that has
+  // begun.
+  bool has_room_for_string() const {
+    return length_ > 0 && !is_skipping_ &&
+           position_ + length_ + kLeastRoomBytes <= capacity_;
+  }
 
  private:
+  // The buffer grows, or its content moves to the front, when less room is
+  // left.
+  static constexpr size_t kLeastRoomBytes = 4 * 1024;
+
   enum class Step { kAgain, kIncomplete, kComplete, kBroken };
 
   // An argument of the request that is being read: where it is, counted from
@@ -88,6 +108,10 @@ class RequestParser {
   void Count(size_t argument_bytes);
   Result Deliver();
   void FinishRequest();
+  // The size that a buffer without room must have.
+  size_t WantedBytes() const;
+  // Moves the content to the front of a buffer of this size.
+  void MoveContent(size_t capacity);
 
   char* at(size_t position) const { return buffer_.get() + position; }
 

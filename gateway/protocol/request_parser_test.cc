@@ -116,5 +116,21 @@ TEST(RequestParserTest, BufferOfALongRequestIsGivenBack) {
   EXPECT_LT(parser.buffer_bytes(), 100'000u);
 }
 
+TEST(RequestParserMemoryTest, LongStringTakesItsSizeOnlyWhileItIsNeeded) {
+  constexpr size_t kBytes = 4 << 20;
+  RequestParser parser;
+  parser.Append("*1\r\n$4194304\r\n");
+  ASSERT_EQ(parser.Next(), RequestParser::Result::kIncomplete);
+  parser.Append(std::string(kBytes, 'v') + "\r\n*1\r\n$4\r\nPI");
+  EXPECT_LT(parser.buffer_bytes(), kBytes + 10'000);
+  ASSERT_EQ(parser.Next(), RequestParser::Result::kRequest);
+  ASSERT_EQ(parser.Next(), RequestParser::Result::kIncomplete);
+  parser.Shrink();
+  EXPECT_LT(parser.buffer_bytes(), 20'000U);
+  parser.Append("NG\r\n");
+  ASSERT_EQ(parser.Next(), RequestParser::Result::kRequest);
+  EXPECT_EQ(parser.arguments().front(), "PING");
+}
+
 }  // namespace
 }  // namespace whale::gateway::request_parser_test

@@ -31,8 +31,9 @@
 namespace whale::gateway {
 
 struct WorkerOptions {
-  // Memory for requests, replies, and what commands fetch (fetch_budget.h). If
-  // the first two exceed it, the client that holds most is cut off.
+  // Memory for requests (input_budget.h), replies, and what commands fetch
+  // (fetch_budget.h). If unread replies exceed it, the client that has the most
+  // is cut off.
   uint64_t buffer_bytes = 256 << 20;
   // A client that takes nothing for so long, although it was sent something, is
   // cut off.
@@ -113,8 +114,10 @@ class Worker {
   void CutOffIfStalled(Connection* connection, int64_t now_ns);
   void Probe(int64_t now_ns);
   void LimitMemory();
-  // Returns what it has held; 0 if no connection is open.
-  size_t CutOffLargest();
+  void CutOffBacklogs();
+  // Lets the next connection read that waits for memory.
+  void GrantInput();
+  void CutOffIfStopped(Connection* connection, int64_t now_ns);
   // Reads what waits behind slow commands.
   void HelpSlowPipelines(int64_t now_ns);
   size_t MaxAheadBytesOf(const Connection& connection, int64_t now_ns) const;
@@ -132,7 +135,8 @@ class Worker {
   BootClock clock_;
   AdaptiveSpin spin_{&clock_, AdaptiveSpin::kMostNs};
   WorkerTasks tasks_;
-  BufferUse buffers_{FetchBudget(options_.buffer_bytes)};
+  BufferUse buffers_{FetchBudget(options_.buffer_bytes),
+                     InputBudget(options_.buffer_bytes)};
   StoreClients store_;
   bool store_is_readable_ = false;  // the descriptor of some account
   ReadyList ready_;

@@ -13,6 +13,7 @@
 #include "gateway/server/side_thread.h"
 #include "gateway/server/store_clients.h"
 #include "gateway/server/worker_tasks.h"
+#include "gateway/state/input_budget.h"
 
 namespace whale::gateway {
 
@@ -22,7 +23,10 @@ struct BufferUse {
     fetch_budget.SetBuffered(held_bytes, now_ns < drains_until_ns);
   }
 
+  size_t all_bytes() const { return held_bytes + fetch_budget.used_bytes(); }
+
   FetchBudget fetch_budget;
+  InputBudget input_budget;
   size_t held_bytes = 0;
   int64_t drains_until_ns = 0;  // see FetchBudget::SetBuffered
 };

@@ -183,8 +183,8 @@ void RegisterRedis(Program& program) {
                    "port of /metrics, /healthz, /readyz; 0: none");
   options.AddBytes("buffer-bytes", &gateway.worker.buffer_bytes,
                    "memory for requests, replies and fetched values; commands "
-                   "wait for it, and if requests and replies fill it, the "
-                   "client that holds the most is disconnected");
+                   "wait for it, and if unread replies fill it, the client "
+                   "that has the most is disconnected");
   options.AddDuration(
       "stall-timeout", &gateway.worker.stall_timeout,
       "a client that does not read its replies for this time is disconnected");
