@@ -32,6 +32,66 @@ class SecondMemberTest : public NetworkTest {
   }
 };
 
+class LostValueTest : public SecondMemberTest {
+ protected:
+  // Server 3 has all keys, and of "large" only the metadata.
+  void StartWithValueAtTwo() {
+    Start(Usual());
+    Write(kKeys);
+    Run(kSecond);
+    cluster_->network().FailLink(2, 3, LinkFault::kStall);
+    ASSERT_TRUE(Put("large", std::string(30'000, 'l')).ok());
+    ASSERT_TRUE(Put("after", "small").ok());
+    Kill(1);
+    Kill(2);
+    cluster_->network().RepairLinks();
+  }
+  void ExpectOnlyLargeIsMissing() {
+    ASSERT_TRUE(Serves()) << WhyNot();
+    EXPECT_GE(Shard().members_size(), 2);
+    EXPECT_EQ(Shard().policy().min_replicas(), 2U);
+    EXPECT_EQ(Get("large").status().code(), absl::StatusCode::kUnavailable);
+    Await(10 * kSecond, [this] { return Shard().members_size() == 3; });
+    for (const uint32_t server : {1, 2, 3}) {
+      ExpectKeysAt(server, kKeys);
+      EXPECT_EQ(Get("after", server).value_or(""), "small");
+    }
+  }
+};
+
+TEST_F(LostValueTest, OtherKeysAreServedIfTwoPoolsComeBackEmpty) {
+  ASSERT_NO_FATAL_FAILURE(StartWithValueAtTwo());
+  RestartEmpty(1);
+  RestartEmpty(2);
+  ASSERT_NO_FATAL_FAILURE(ExpectOnlyLargeIsMissing());
+  const proto::ClusterStatus status = Status();
+  ASSERT_EQ(status.missing_size(), 1);
+  proto::DeclareLostRequest request;
+  request.add_lsns(status.missing(0).first(0).lsn());
+  ASSERT_TRUE(cluster_->coordinator().DeclareLost(request));
+  Run(kSecond);
+  EXPECT_EQ(Get("large").status().code(), absl::StatusCode::kDataLoss);
+  EXPECT_TRUE(BecomesWhole());
+}
+
+TEST_F(LostValueTest, AbsentPoolThatMayHaveTheValueIsAwaited) {
+  ASSERT_NO_FATAL_FAILURE(StartWithValueAtTwo());
+  RestartEmpty(1);
+  EXPECT_FALSE(Serves(10 * kSecond));
+  EXPECT_THAT(WhyNot(), HasSubstr("start it with an empty directory"));
+  Restart(2);
+  ASSERT_TRUE(Serves()) << WhyNot();
+  EXPECT_EQ(Get("large").value_or("").size(), 30'000U);
+}
+
+TEST_F(LostValueTest, EmptyDirectoryGivesAnAbsentPoolUp) {
+  ASSERT_NO_FATAL_FAILURE(StartWithValueAtTwo());
+  RestartEmpty(1);
+  EXPECT_FALSE(Serves(10 * kSecond));
+  RestartEmpty(2);
+  ExpectOnlyLargeIsMissing();
+}
+
 TEST_F(SecondMemberTest, PrimaryOrBackupIsTheSource) {
   for (const uint32_t lost : {1, 2}) {
     for (const bool was_cleaned : {false, true}) {
