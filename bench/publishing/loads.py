@@ -80,7 +80,8 @@ def latency_among(turns: Mapping[str, Sequence[Turn]], store: str, percent: floa
 class Clients:
     """One thread drives them all, and checks every reply. Keys are uniformly random."""
 
-    def __init__(self, lab: Lab, store: Store, shape: Shape) -> None:
+    def __init__(self, lab: Lab, store: Store, shape: Shape,
+                 warm_up_puts: int = WARM_UP_PUTS) -> None:
         self.store, self.shape = store, shape
         self._processes = lab.processes()
         self._processes.launch("driver", lab.program(DRIVER), piped=True)
@@ -89,7 +90,7 @@ class Clients:
         if not store.keys:
             # So few that a segment has hardly a live record by the time it is reused.
             self.add_keys(min(lab.size(10_000, 100), (POOL_MIB << 20) // 36 // shape.value_bytes))
-        for _ in range(lab.size(WARM_UP_PUTS, 1)):
+        for _ in range(lab.size(warm_up_puts, 1)):
             self.turn("put", operations=shape.clients, depth=1)
 
     def ask(self, operation: str, **plan: object) -> Any:

@@ -7,6 +7,6 @@ With `NEEDS_VARIABLE`, a run of all tables leaves it out unless the environment 
 Tables that name the same marker of a page share it.
 """
 NAMES = ("deployed", "ycsb", "many_keys", "failover", "control", "options", "threads", "values",
-         "rates", "full_pools", "operations", "links", "link_cases", "real", "volumes", "nbd",
-         "mirror", "vm_checkpoints", "ycsb_java", "one_connection", "sizes", "simulated",
+         "writers", "rates", "full_pools", "operations", "links", "link_cases", "real", "volumes",
+         "nbd", "mirror", "vm_checkpoints", "ycsb_java", "one_connection", "sizes", "simulated",
          "zones", "here", "matrix", "replication")
