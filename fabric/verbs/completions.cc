@@ -89,19 +89,23 @@ bool Completions::OnNotice(Connection& c, const ibv_wc& wc,
   const uint32_t immediate = be32toh(wc.imm_data);
   Event event;
   event.connection = c.id;
-  const bool spends_credit = wc.opcode == IBV_WC_RECV_RDMA_WITH_IMM ||
-                             ((wc.wc_flags & IBV_WC_WITH_IMM) != 0 &&
-                              NoticeKindOf(immediate) == NoticeKind::kMessage);
+  const bool is_write = c.write_mark == 0
+                            ? wc.opcode == IBV_WC_RECV_RDMA_WITH_IMM
+                            : (wc.wc_flags & IBV_WC_WITH_IMM) != 0 &&
+                                  (immediate & kWriteMark) != 0;
+  const bool spends_credit =
+      is_write || ((wc.wc_flags & IBV_WC_WITH_IMM) != 0 &&
+                   NoticeKindOf(immediate) == NoticeKind::kMessage);
   const uint32_t told =
       c.told_in_batch == cq_->batch() ? c.told_before : c.told;
   if (spends_credit && c.taken + c.held - told >= options_->credits) {
     return false;  // the peer has not been told of so much room
   }
-  if (wc.opcode == IBV_WC_RECV_RDMA_WITH_IMM) {
+  if (is_write) {
     ++c.held;
     debts_->ReleaseBuffer(c, buffer, /*counts=*/true);
     event.kind = EventKind::kReceivedImm;
-    event.immediate = immediate;
+    event.immediate = immediate & ~c.write_mark;
     event.length_bytes = wc.byte_len;
     events_->Push(event, out);
     return true;
@@ -267,9 +271,9 @@ SetupMessage Completions::MakeSetup(SetupKind kind, const Connection& c) const {
   message.kind = kind;
   message.packet_sequence = c.packet_sequence;
   message.credits = static_cast<uint16_t>(options_->credits);
-  message.flush_capabilities =
-      static_cast<uint16_t>(EncodeFlushCapabilities(nic_->adapter()->flush()) |
-                            SetupMessage::kProbesPath);
+  message.flush_capabilities = static_cast<uint16_t>(
+      EncodeFlushCapabilities(nic_->adapter()->flush()) |
+      SetupMessage::kProbesPath | SetupMessage::kMarksWrites);
   if (c.stream != nullptr && kind == SetupKind::kAccept) {
     message.kind = SetupKind::kAcceptSender;
     message.credits = static_cast<uint16_t>(c.stream->slots().slot_bytes() /

@@ -141,7 +141,8 @@ absl::StatusOr<std::vector<Port>> ListPorts() {
     return absl::NotFoundError(
         "verbs: this host has no RDMA device that libibverbs knows; is the "
         "adapter's driver loaded (lsmod, rdma link show) and its provider "
-        "installed (ibverbs-providers)?");
+        "installed (ibverbs-providers)? To try RDMA without a NIC, run "
+        "`tests/guest/run.sh quickstart` in Whale's source tree");
   }
   const absl::Cleanup free_list = [&] { ibv_free_device_list(devices); };
   std::vector<Port> ports;

@@ -359,6 +359,19 @@ TEST_F(MockDevices, ProbeSaysWhatWillNotWork) {
               HasSubstr("locked memory"));
 }
 
+TEST_F(MockDevices, ProbeTriesEachKindOfRequest) {
+  for (const char* driver : {"irdma-39", "irdma-44"}) {
+    mock::UseProfile(Named(driver));
+    EXPECT_EQ(verbs::ProbeDevice({}).status(), absl::OkStatus()) << driver;
+  }
+  mock::UseProfile(Named("mana"));
+  EXPECT_THAT(std::string(verbs::ProbeDevice({}).status().message()),
+              HasSubstr("cannot WRITE inline data"));
+  mock::UseProfile(Named("bnxt-47"));
+  EXPECT_THAT(std::string(verbs::ProbeDevice({}).status().message()),
+              HasSubstr("cannot WRITE no bytes"));
+}
+
 // --- Partitions ---
 
 TEST_F(MockDevices, FullMembershipIsPreferredToIndexZero) {

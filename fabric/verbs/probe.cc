@@ -1,9 +1,11 @@
 #include "fabric/verbs/probe.h"
 
+#include <array>
 #include <cstdint>
 #include <cstring>
 #include <span>
 #include <string>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "common/clock.h"
@@ -71,19 +73,44 @@ absl::Status MoveBytes(Fabric& fabric, std::byte* memory) {
   WHALE_ASSIGN_OR_RETURN(const ConnectionId server, ConnectToItself(fabric));
   for (uint32_t i = 0; i < kProbeBytes; ++i) pool[i] = std::byte(i % 251 + 1);
   const Grant grant = fabric.MakeGrant(region, 0, kProbeBytes);
-  for (const Opcode opcode : {Opcode::kWrite, Opcode::kRead}) {
-    const WorkRequest request{.opcode = opcode,
-                              .signaled = true,
-                              .local = opcode == Opcode::kWrite ? pool : buffer,
-                              .length_bytes = kProbeBytes,
-                              .remote_key = grant.key,
-                              .remote_address = grant.address};
-    fabric.Post(server, std::span(&request, 1));
-    WHALE_RETURN_IF_ERROR(
-        AwaitEvent(fabric, EventKind::kCompleted,
-                   opcode == Opcode::kWrite ? "WRITE" : "READ")
-            .status());
+  const auto request = [&](Opcode opcode, void* local, uint32_t length_bytes) {
+    return WorkRequest{.opcode = opcode,
+                       .signaled = true,
+                       .local = local,
+                       .length_bytes = length_bytes,
+                       .remote_key = grant.key,
+                       .remote_address = grant.address};
+  };
+  // A cell comes from memory that is not registered, and replaces the start of
+  // what the first WRITE has brought.
+  std::array<std::byte, kMaxInlineBytes> cell{};
+  WorkRequest inlined = request(Opcode::kWrite, cell.data(), cell.size());
+  inlined.inline_data = true;
+  WorkRequest waking = request(Opcode::kWriteWithImm, pool, kProbeBytes);
+  waking.signaled = false;
+  waking.immediate = kMaxImmediate;
+
+  fabric.Post(server, std::span(&waking, 1));
+  WHALE_ASSIGN_OR_RETURN(
+      const Event woken,
+      AwaitEvent(fabric, EventKind::kReceivedImm, "WRITE with an immediate"));
+  if (woken.immediate != kMaxImmediate || woken.length_bytes != kProbeBytes) {
+    return absl::UnavailableError(
+        "the device misreports a WRITE with an immediate");
   }
+  std::memset(remote, 0, kProbeBytes);
+  const std::pair<const char*, WorkRequest> steps[] = {
+      {"WRITE", request(Opcode::kWrite, pool, kProbeBytes)},
+      {"WRITE inline data", inlined},
+      {"WRITE no bytes", {.signaled = true}},
+      {"flush", request(Opcode::kRemoteFlush, nullptr, kProbeBytes)},
+      {"READ", request(Opcode::kRead, buffer, kProbeBytes)}};
+  for (const auto& [name, step] : steps) {
+    fabric.Post(server, std::span(&step, 1));
+    WHALE_RETURN_IF_ERROR(
+        AwaitEvent(fabric, EventKind::kCompleted, name).status());
+  }
+  std::memcpy(pool, cell.data(), cell.size());
   return std::memcmp(pool, buffer, kProbeBytes) == 0
              ? absl::OkStatus()
              : absl::UnavailableError(

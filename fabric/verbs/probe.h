@@ -1,5 +1,5 @@
 // Tries a device as a server would use it: opens it, connects to itself, and
-// moves bytes in each way that a client's requests need.
+// posts each kind of request that servers post.
 //
 // Thread-safety: any thread. Takes milliseconds, or seconds if it fails.
 #ifndef WHALE_FABRIC_VERBS_PROBE_H_

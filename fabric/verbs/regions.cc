@@ -11,6 +11,7 @@
 #include "common/clock.h"
 #include "common/status_macros.h"
 #include "fabric/verbs/on_demand.h"
+#include "fabric/verbs/verbs_fabric.h"
 
 namespace whale::fabric::verbs {
 namespace {

@@ -28,9 +28,6 @@
 
 namespace whale::fabric::verbs {
 
-// The longest range of a region in pieces that one key covers for sure.
-inline constexpr uint64_t kPieceOverlapBytes = uint64_t{1} << 30;
-
 struct RegionsConfig {
   ibv_pd* domain = nullptr;
   uint64_t piece_bytes = 0;      // not below twice the overlap, but for tests

@@ -27,6 +27,20 @@
 
 namespace whale::fabric {
 
+// A larger region is registered in pieces, each of which reaches into the next.
+inline constexpr uint64_t kPieceBytes = uint64_t{16} << 30;
+// The longest range of a region in pieces that one key covers for sure.
+inline constexpr uint64_t kPieceOverlapBytes = uint64_t{1} << 30;
+
+// Returns what one registration counts against the limit on locked memory.
+constexpr uint64_t LockedBytes(uint64_t region_bytes) {
+  if (region_bytes <= kPieceBytes + kPieceOverlapBytes) return region_bytes;
+  const uint64_t overlaps =
+      (region_bytes - kPieceOverlapBytes - 1) / kPieceBytes;
+  return region_bytes + overlaps * kPieceOverlapBytes;
+}
+static_assert(LockedBytes(uint64_t{64} << 30) == uint64_t{67} << 30);
+
 struct VerbsOptions {
   // --- Which port; see device.h. Given ones win. ---
   std::string device;          // "" any
@@ -56,7 +70,7 @@ struct VerbsOptions {
   // Messages and immediates of one connection that its receiver has not taken.
   uint32_t credits = 32;
   // A larger region is registered in pieces of this size, in parallel.
-  uint64_t registration_piece_bytes = uint64_t{16} << 30;
+  uint64_t registration_piece_bytes = kPieceBytes;
   // From this size on, `inform` hears of each piece.
   uint64_t registration_tell_bytes = uint64_t{1} << 30;
   // As ShmOptions::handshake_us: how long a peer may take to answer.

@@ -92,7 +92,9 @@ doctor() { # PROFILE
   MOCK_VERBS=$1 env -u WHALE_CLUSTER "${on_mock[@]}" "$whale" doctor --fabric verbs --pool-bytes 1MiB \
     --dir "$work" 2>&1 | grep 'mock0'
 }
-expect "doctor tries the device" 0 'ok .*SEND, WRITE and READ work' echo "$(doctor grh,nosrq)"
+expect "doctor tries the device" 0 'ok .*SEND, WRITE and READ works' echo "$(doctor grh,nosrq)"
+expect "doctor names a driver that gets a request wrong" 0 'cannot WRITE inline data.*the driver of mock0' \
+  echo "$(doctor mana | paste -s)"
 expect "doctor names iWARP" 0 'PROBLEM .*iWARP' echo "$(doctor iwarp)"
 expect "doctor finds an address that is not resolved" 0 'PROBLEM .*cannot connect to itself' \
   echo "$(doctor unreachable)"

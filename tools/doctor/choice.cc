@@ -83,12 +83,21 @@ void AddProbe(const PortChoice& choice, const fabric::VerbsOptions& options,
   }
   const auto abilities = fabric::verbs::ProbeDevice(options);
   if (!abilities.ok()) {
+    // Only a step on the open device fails with this code.
+    const bool is_a_request = absl::IsUnavailable(abilities.status());
     findings->push_back(
-        {what, bad, std::string(abilities.status().message()), ""});
+        {what, bad, std::string(abilities.status().message()),
+         is_a_request
+             ? absl::StrCat("if the port is set up correctly, the driver of ",
+                            choice.port.device,
+                            " is at fault: install a newer rdma-core, or use "
+                            "--fabric tcp")
+             : ""});
     return;
   }
-  findings->push_back({what, Verdict::kOk,
-                       "connects to itself; SEND, WRITE and READ work", ""});
+  findings->push_back(
+      {what, Verdict::kOk,
+       "connects to itself; each kind of SEND, WRITE and READ works", ""});
   if (abilities->max_connections < options.max_connections) {
     findings->push_back(
         {what, Verdict::kNote,

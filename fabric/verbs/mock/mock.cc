@@ -63,6 +63,14 @@ bool AddTrait(std::string_view name, Profile* profile) {
     profile->has_copy_on_fork = false;
   } else if (name == "two-devices") {
     profile->has_two_devices = true;
+  } else if (name == "irdma-39") {
+    profile->receive_opcode = IBV_WC_RECV_RDMA_WITH_IMM;
+  } else if (name == "irdma-44") {
+    profile->receive_opcode = IBV_WC_RECV;
+  } else if (name == "mana") {
+    profile->ignores_inline = true;
+  } else if (name == "bnxt-47") {
+    profile->repeats_length = true;
   } else {
     return name.empty();
   }

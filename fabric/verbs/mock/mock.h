@@ -74,12 +74,21 @@ struct Profile {
   // its GID from the network interface of its name. Packets stay in their /24.
   bool has_two_devices = false;
   std::array<uint8_t, 3> subnet = {127, 0, 0};
+  // Every receive completes with this opcode, as with irdma before
+  // rdma-core 52.
+  std::optional<ibv_wc_opcode> receive_opcode;
+  bool ignores_inline = false;  // IBV_SEND_INLINE, as mana
+  // An empty request gets the length of the one before it, as with bnxt_re of
+  // rdma-core 47 to 49.
+  bool repeats_length = false;
 };
 
 // Names with commas between them: infiniband, grh (implies infiniband), pkeys
 // (infiniband; a limited member at index 0, a full one at 1), nosrq,
 // late-flush, slow-rtr, unreachable, iwarp, norights, slow-firmware,
-// late-writes, old-kernel, two-devices. Returns nothing for another name.
+// late-writes, old-kernel, two-devices, irdma-39 (receives look like WRITEs),
+// irdma-44 (they look like SENDs), mana, bnxt-47. Returns nothing for another
+// name.
 std::optional<Profile> ParseProfile(std::string_view text);
 
 // Sets the profile of the devices that this process opens from now on.

@@ -142,6 +142,7 @@ struct Pair {
   ibv_qp_attr attributes;
   // Posted since the last signaled request that has completed.
   uint32_t used_slots;
+  uint32_t last_length;      // of the last request that had bytes
   int64_t dropped_since_ns;  // of the first send; 0: it was not dropped
   Ring<Send, kMaxPairRequests> sends;  // that wait for the peer
   Ring<Receive, kMaxPairRequests> receives;

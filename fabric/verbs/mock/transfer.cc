@@ -204,7 +204,7 @@ class Transfer {
   }
   void Deliver(uint64_t id, ibv_wc_opcode opcode) const {
     ibv_wc completion = CompletionOf(peer_, id, IBV_WC_SUCCESS);
-    completion.opcode = opcode;
+    completion.opcode = DeviceOf(peer_).profile.receive_opcode.value_or(opcode);
     completion.byte_len = send_.piece.length;
     if (request_.opcode != IBV_WR_SEND) {
       completion.wc_flags = IBV_WC_WITH_IMM;

@@ -86,7 +86,7 @@ inside() {
   # The doctor's trial uses the clients' protection domain. Its other findings
   # are about the guest.
   "$whale" doctor --fabric verbs --pool-bytes 1MiB | tee doctor || true
-  grep -q 'SEND, WRITE and READ work' doctor
+  grep -q 'SEND, WRITE and READ works' doctor
 
   start_dev --fabric verbs --shards 1 --pool-bytes 128MiB --tls --dir /run/cluster
   local tls=/run/cluster/tls
