@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Starts three replicas on this machine, writes, reads, runs a short YCSB, shows the
-# cluster's status, and stops.
+# Starts three replicas on this machine, writes, reads, shows an optimistic commit,
+# changes the chain, runs a short YCSB, shows the cluster's status, and stops.
 #
 #   deploy/main_job.sh WHALE DIR [FLAG...]
 #
 # WHALE is the program, and DIR a folder for the data. FLAGs go to `whale dev`, for
-# example to choose another fabric. The environment variables RECORDS and OPERATIONS
-# set the size of the YCSB run.
+# example to choose another fabric, but must leave it one shard and one mirror. The
+# environment variables RECORDS and OPERATIONS set the size of the YCSB run.
 set -euo pipefail
 if [[ $# -lt 2 ]]; then
   sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//;p}' "$0" >&2
@@ -48,6 +48,52 @@ run() {
   "$whale" "$@"
 }
 
+server_with() { # ROLE
+  "$whale" status | grep -oP "^\d* +\K\d+(?= +$1 )"
+}
+
+# Prints a counter of the server, from its page of metrics.
+counter() { # SERVER NAME
+  {
+    printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3
+    sed -n "s/^whale_$2_total //p" <&3
+  } 3<>"/dev/tcp/127.0.0.1/$((port + 9 + $1))"
+}
+
+read_large_at() { # SERVER
+  printf '\n$ whale get large --replica %s | cmp - value\n' "$1"
+  "$whale" get large --replica "$1" | cmp - "$work/value"
+}
+
+show_optimistic_commit() {
+  local primary mirror tail reply deadline=$((SECONDS + 60))
+  primary=$(server_with primary)
+  mirror=$(server_with mirror)
+  tail=$(server_with tail)
+  printf '\n== An optimistic commit ==\n'
+  echo "The chain is server $primary (the primary), $mirror (the mirror) and $tail (the tail)."
+  head -c 65536 /dev/urandom >"$work/value"
+  printf '\n$ whale put large - <value    # 64 KiB\n'
+  reply=$("$whale" put large - <"$work/value")
+  echo "$reply"
+  # Servers update their metrics a few times a second.
+  until (($(counter "$mirror" chain_bytes) > 0 && $(counter "$primary" delivered_metadata) > 0)); do
+    ((SECONDS < deadline)) || { echo "The value did not travel along the chain." >&2 && exit 1; }
+    sleep 0.05
+  done
+  read_large_at "$tail"
+  echo "The primary replied with ${reply##*, } of the value. It had sent the value to the mirror,"
+  echo "and $(counter "$primary" delivered_metadata) record of metadata to the tail, and did not wait for more. The mirror then sent"
+  echo "$(counter "$mirror" chain_bytes) bytes along the chain, and the tail now returns the value. Had both the primary"
+  echo "and the mirror been lost for good in between, reads of this key would fail."
+
+  printf '\n== A new chain, through the admin API ==\n'
+  run admin set-chain 0 "$tail,$primary,$mirror" --wait
+  primary=$(server_with primary)
+  read_large_at "$primary"
+  echo "Server $primary is now the primary, and returns the same value."
+}
+
 printf '\n== A cluster of three replicas ==\n'
 printf '$ whale dev --dir %s --port %s' "$dir" "$port"
 [[ $# -eq 0 ]] || printf ' %s' "$@"
@@ -71,6 +117,9 @@ echo "(A version is the write's position in its shard's log, so it does not begi
 run get greeting
 run delete greeting
 run get greeting || echo "(exit code $?: the key is gone)"
+show_optimistic_commit
+
+printf '\n== A short benchmark ==\n'
 run bench ycsb --workload a --records "${RECORDS-100000}" \
   --operations "${OPERATIONS-200000}" --threads 1 --pipeline 32 \
   --value-bytes 100

@@ -75,6 +75,9 @@ serve 3
 expect "all is well" "All is well" "$TITLE"
 expect "three shards with their roles" \
   '^(primary mirror tail; ){2}primary mirror tail$' "$ROLES"
+expect "metadata goes from the primary to the tail" '^wire sends,wire passes,wire gets last$' \
+  '[...document.querySelectorAll(".chain:first-child .wire")].filter((wire) => wire.offsetWidth)
+     .map((wire) => wire.className).join()'
 "$whale" put key value --cluster "127.0.0.1:$port" >/dev/null || fail "cannot put"
 expect "a new key is counted" 'Keys 1 ' "$(text_of numbers)"
 "$whale" delete key --cluster "127.0.0.1:$port" >/dev/null || fail "cannot delete"

@@ -24,6 +24,15 @@ function progressOf(move, is_alive) {
       Number.isFinite(left) ? `, ${roughly(left)} left` : ''}`;
 }
 
+// The part of the metadata's path that lies below a replica. The primary sends
+// metadata to each backup that is no mirror.
+function metadataAt(position, mirrors, replicas) {
+  if (mirrors + 1 >= replicas) return '';
+  if (position === 0) return 'sends';
+  if (position <= mirrors) return 'passes';
+  return position + 1 < replicas ? 'gets' : 'gets last';
+}
+
 // The servers of a shard: its replicas, then those that are to become replicas.
 function stationsOf(shard, status, alive) {
   // If a write does not wait for every disk, all backups are mirrors.
@@ -35,6 +44,7 @@ function stationsOf(shard, status, alive) {
         replica.damaged                 ? 'damaged' :
                                           STATES[replica.state] ?? '',
     has_before_answer: i > 0 && i <= mirrors,
+    metadata: metadataAt(i, mirrors, shard.replicas.length),
   }));
   for (const move of status.moves) {
     if (move.shard !== shard.shard || move.leaving) continue;
@@ -60,7 +70,8 @@ function createStation() {
                        gauge.node, where, trouble);
   const link = element('span', {class: 'link', 'aria-hidden': 'true'},
                        element('i', {}));
-  const node = element('li', {}, link, card);
+  const wire = element('span', {class: 'wire', 'aria-hidden': 'true'});
+  const node = element('li', {}, link, card, wire);
   const update = (station) => {
     const copies = station.progress !== undefined;
     const away = [station.role, station.trouble].includes('unreachable');
@@ -70,6 +81,7 @@ function createStation() {
     setText(server, `Server ${station.server}`);
     setText(trouble, station.trouble);
     node.classList.toggle('before-answer', Boolean(station.has_before_answer));
+    setAttribute(wire, 'class', `wire ${station.metadata ?? ''}`);
     card.classList.toggle('primary', station.role === 'primary');
     card.classList.toggle('troubled', station.trouble !== '');
     card.classList.toggle('copies', copies);

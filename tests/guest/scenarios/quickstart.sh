@@ -25,6 +25,7 @@ inside() {
     --pool-bytes 200MiB --start-timeout 300s | tee job
   # The status that it shows must be of what was asked for.
   [[ $(grep -cE '^[1-3] +alive .* verbs +pmem +power ' job) == 3 ]]
+  sed -n '/^== An optimistic commit/,/^Server . is now the primary/s/^/RESULT: /p' job
   echo "RESULT: $(grep Throughput job | tail -1) (soft-RoCE under emulation)"
 }
 
