@@ -14,7 +14,7 @@ from publishing.pages import Manual
 from publishing.rows import Exact, Median, Row, Saved, summarize
 from publishing.simulator import Simulator
 from support.processes import Failure, run
-from tables import matrix, replication, simulated
+from tables import authors, matrix, replication, simulated
 from tables.mirror import METHODS
 
 TOLERANCE = 0.03
@@ -40,6 +40,12 @@ def of_matrix(lab: Lab) -> Iterator[Row]:
         (operations,) = saved.get(f"matrix | {group} | {name} | operations", [load.case.operations])
         ratio = load.ratio(Simulator(lab), "chain", int(operations))
         yield Row({"load": group, "": name}, {matrix.NAMED["chain"]: Exact([ratio], [2])})
+
+
+def of_authors(lab: Lab) -> Iterator[Row]:
+    group, name = "size of puts", "4 KiB"
+    rate = authors.thousands(Simulator(lab), authors.LOADS[group][name], "whale")
+    yield Row({"experiment": group, "load": name}, {"whale": Exact([rate], [0])})
 
 
 def of_simulated(lab: Lab) -> Iterator[Row]:
@@ -73,7 +79,7 @@ def main() -> int:
     lab = Lab(parser.parse_args().build.resolve())
     stale = 0
     for table, sample in (("matrix", of_matrix), ("replication", of_replication),
-                          ("simulated", of_simulated)):
+                          ("authors", of_authors), ("simulated", of_simulated)):
         saved = numbers_by_cell((Manual(ROOT).results(table) or {}).get("rows", []))
         for cell, measured in numbers_by_cell(summarize(table, sample(lab))).items():
             is_right = agrees(saved.get(cell, []), measured)

@@ -3,6 +3,7 @@ import json
 from dataclasses import dataclass, field
 from typing import Callable
 
+from experiments import as_words
 from publishing.lab import Lab, say
 from support.processes import run
 
@@ -27,9 +28,7 @@ class Case:
         return [self.operations << shift for shift in range(MAX_DOUBLINGS)]
 
     def words(self) -> list[str]:
-        return [f"--{name.replace('_', '-')}" + ("" if value is True else f"={value}")
-                for name, value in sorted({**WHALE_DEFAULTS, **self.flags}.items())
-                if value is not False]
+        return as_words({**WHALE_DEFAULTS, **self.flags})
 
 
 @dataclass
