@@ -14,7 +14,7 @@ namespace {
 
 // Returns an empty string if the descriptor is no connected socket.
 std::string PeerOfSocket(int socket) {
-  SocketAddress peer{.length_bytes = sizeof(peer.storage)};
+  whale::SocketAddress peer{.length_bytes = sizeof(peer.storage)};
   if (getpeername(socket, reinterpret_cast<sockaddr*>(&peer.storage),
                   &peer.length_bytes) != 0 ||
       (peer.family() != AF_INET && peer.family() != AF_INET6)) {
