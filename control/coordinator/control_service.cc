@@ -140,14 +140,18 @@ class AttachStream final
   void OnDone() override { self_.reset(); }
 
  private:
-  // A revoked token gets no further ticket key, and its stream ends then. Until
-  // then the stream stays, since a server's file may change later than the
-  // coordinator's. REQUIRES: mutex_ is held.
+  // A removed token does not get the key that an operator asks for, and its
+  // stream ends then. Other keys end no stream: the removal may be a mistake,
+  // and such a key may have been made before the core knew of it. REQUIRES:
+  // mutex_ is held.
   bool MayReceive(const proto::Directive& directive) {
     const auto& keys = directive.ticket_keys().keys();
     if (access_.ok() && !keys.empty() && keys.rbegin()->number() != key_) {
       key_ = keys.rbegin()->number();
-      access_ = front_->guard.CheckToken(token_, Role::kServer);
+      const uint64_t asked = front_->rotations_asked;
+      if (std::exchange(rotations_seen_, asked) != asked) {
+        access_ = front_->guard.CheckToken(token_, Role::kServer);
+      }
     }
     return access_.ok();
   }
@@ -196,6 +200,8 @@ class AttachStream final
   grpc::Status status_;   // set when closing_ is
   std::optional<proto::Directive> waiting_;  // guarded by mutex_
   proto::Directive directive_;               // of the write under way
+  // When `key_` was sent; guarded by mutex_.
+  uint64_t rotations_seen_ = front_->rotations_asked;
 };
 
 ControlService::ControlService(const Front* front)

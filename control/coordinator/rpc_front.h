@@ -5,6 +5,8 @@
 
 #include <grpcpp/grpcpp.h>
 
+#include <atomic>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -154,6 +156,8 @@ struct Front {
   RpcServer::Roster roster;
   Desk desk;
   mutable SelfProbe probe;
+  // The calls of RotateKey that were admitted.
+  mutable std::atomic<uint64_t> rotations_asked = 0;
 };
 
 }  // namespace whale::control

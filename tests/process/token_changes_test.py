@@ -3,8 +3,10 @@
 
   token_changes_test.py WHALE [unittest's arguments]
 """
+import signal
 import sys
 import threading
+import time
 import unittest
 from pathlib import Path
 
@@ -109,7 +111,12 @@ class TokenChangesTest(TestCase):
         self.start("--key-life", "1s")
         revoked = self.connect("old")
         revoked.put("key", "value")
+        # The next key is overdue when the coordinator finds the new list.
+        coordinator = self.cluster.processes[COORDINATOR]
+        coordinator.send_signal(signal.SIGSTOP)
         self.list_tokens(server=None, old=None)
+        time.sleep(1.5)
+        coordinator.send_signal(signal.SIGCONT)
         wait_for("the verdict",
                  lambda: self.cluster.status()["verdict"]["cause"] == "token_removed")
         self.assertIn("all revocations wait", str(self.cluster.status()["warnings"]))
