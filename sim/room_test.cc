@@ -177,7 +177,7 @@ TEST_F(RoomTest, PoolsThatAreFullOfMixedSizesAgreeAndTakeWritesThatAddNoData) {
                     .status,
                 absl::OkStatus());
       ASSERT_EQ(Put(key(n + 1), "x"), absl::OkStatus());
-      ASSERT_EQ(Do(OperationType::kDelete, key(n + 2)).status,
+      ASSERT_EQ(Do({.type = OperationType::kDelete, .key = key(n + 2)}).status,
                 absl::OkStatus());
     }
   }
