@@ -33,6 +33,8 @@ void WarnOfGatewaysFiles(proto::ClusterStatus* status);
 // of the CA than the coordinator. Their open connections hide that.
 void WarnOfOtherCas(const Certificates& coordinator,
                     proto::ClusterStatus* status);
+// Returns that warning, or an empty string if the status does not have it.
+std::string WarningOfOtherCas(const proto::ClusterStatus& status);
 
 }  // namespace whale::control
 

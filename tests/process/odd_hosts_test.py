@@ -40,6 +40,9 @@ class OddHostsTest(TestCase):
         cluster.wait_until_served_by(1)
         cluster.start_gateway(PORT + 1, *tls_flags(host), "--token-file", host / "admin.token")
         self.expect(r"the CAs of server 1 on \S+, the gateway on \S+ differ")
+        doctor = cluster.tool("doctor", "--pool-bytes", "1MiB", code=None)
+        self.assertNotEqual(doctor.returncode, 0)
+        self.assertIn(b"the CAs of server 1", doctor.stdout)
         shutil.copy(new / "ca.pem", host / "ca.pem")
         wait_for("no warning", lambda: cluster.status().get("warnings") == [])
 
