@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/memory_loss.h"
+#include "common/signal_stack.h"
 #include "common/write_all.h"
 #include "daemon/base/version.h"
 
@@ -58,6 +59,7 @@ void OnCrash(int signal, siginfo_t* info, void* /*context*/) {
 void ReportCrashes(bool (*flush_log)()) {
   flush = flush_log;
   if (crashes[SIGABRT].line != nullptr) return;
+  static thread_local const SignalStack stack;
   // The first call loads a library, which is not safe in a signal handler.
   void* frame = nullptr;
   backtrace(&frame, 1);

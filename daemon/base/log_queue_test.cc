@@ -1,5 +1,6 @@
 #include "daemon/base/log_queue.h"
 
+#include <alloca.h>
 #include <sys/mman.h>
 
 #include <atomic>
@@ -79,6 +80,11 @@ void TouchLostMemory() {
   *static_cast<volatile char*>(page) = 1;
 }
 
+void OverflowStack() {
+  constexpr size_t kPageBytes = 4096;
+  while (true) *static_cast<volatile char*>(alloca(kPageBytes)) = 1;
+}
+
 TEST(LoggingDeathTest, LastLinesBeforeACrashArrive) {
   EXPECT_EXIT((LogLastLines(), std::abort()),
               ::testing::KilledBySignal(SIGABRT), "test: the last line");
@@ -93,6 +99,7 @@ TEST(LoggingDeathTest, CrashNamesItsSignalTheReleaseAndABacktrace) {
               release + "SIGABRT; backtrace:\n.*daemon_tests");
   EXPECT_EXIT((LogLastLines(), WatchedMapping::TakeSignal(), raise(SIGBUS)),
               ::testing::KilledBySignal(SIGBUS), release + "SIGBUS");
+  EXPECT_DEATH((LogLastLines(), OverflowStack()), release + "SIGSEGV");
 }
 
 }  // namespace
