@@ -49,6 +49,7 @@ class MapUpdates {
   void OnMap(const proto::ClusterMap& map);
   void EndAtRollback(Footprint borrowed);
   bool is_cluster_replaced() const { return is_cluster_replaced_; }
+  bool ends_at_rollback() const { return borrowed_ != nullptr; }
   bool is_rolled_back() const { return is_rolled_back_; }
 
  private:

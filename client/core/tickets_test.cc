@@ -156,14 +156,31 @@ TEST_F(TicketsTest, IdleClientLeavesCoordinatorsAloneThatAreDown) {
   Ready();
   Advance(kRenewAfterNs + kSecond);
   const int asked = maps_.tickets_asked;
-  for (int i = 0; i < 10; ++i) {
+  const int maps_asked = maps_.maps_asked;
+  // The session's keep-alives fail, too.
+  fabric_.server(1).accepts = false;
+  fabric_.Disconnect(1);
+  for (int i = 0; i < 60; ++i) {
     core_->OnMapError(absl::UnavailableError("down"));
     Advance(kSecond);
+    EXPECT_GT(core_->NextDeadlineNs(), clock_.NowNs());
   }
   EXPECT_EQ(maps_.tickets_asked, asked);
+  EXPECT_EQ(maps_.maps_asked, maps_asked);
   const auto get = Get("key");
   Run();
   EXPECT_EQ(maps_.tickets_asked, asked + 1);
+  EXPECT_EQ(maps_.maps_asked, maps_asked + 1);
+}
+
+TEST_F(TicketsTest, RefreshAsksAlsoAfterAnError) {
+  Ready();
+  core_->OnMapError(absl::UnavailableError("down"));
+  Advance(kSecond);
+  const int asked = maps_.maps_asked;
+  core_->RefreshMap();
+  Run();
+  EXPECT_EQ(maps_.maps_asked, asked + 1);
 }
 
 TEST_F(TicketsTest, WatchedMapCountsOnlyIfItIsNewer) {
@@ -191,6 +208,21 @@ TEST_F(TicketsTest, UnaskedMapMovesPrimariesButStopsNoShard) {
   EXPECT_EQ(core_->map().servers_size(), 3);
   core_->OnWatchedMap(mixed);
   EXPECT_FALSE(core_->map().shards(1).active());
+}
+
+TEST_F(TicketsTest, ShardThatIsSlowToRestartIsNoRollback) {
+  core_->OnMap(MakeMap(1, 1, {1, 2, 3}, /*shards=*/2));
+  core_->EndAtRollback({.map = core_->map(), .seen_lsns = {16, 16}});
+  proto::ClusterMap restarted = MakeMap(2, 2, {1, 2, 3}, /*shards=*/2);
+  for (proto::ServerEntry& server : *restarted.mutable_servers()) {
+    server.set_incarnation(server.incarnation() + 100);
+  }
+  proto::ClusterMap half = restarted;
+  *half.mutable_shards(1) = MakeMap(2, 1, {}, /*shards=*/2).shards(1);
+  core_->OnNewEpochs(half);
+  EXPECT_FALSE(core_->is_rolled_back());
+  core_->OnNewEpochs(restarted);
+  EXPECT_EQ(core_->map().shards(1).epoch(), 2u);
 }
 
 TEST_F(TicketsTest, ShortCallBlamesOnlyWhoIsLate) {
