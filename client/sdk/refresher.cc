@@ -106,18 +106,25 @@ void Refresher::Run(uint64_t map_version) {
   Prng random(static_cast<uint64_t>(clock_.NowNs()));
   absl::Status status;
   absl::Duration backoff = kWatchPause;
+  int64_t asked_ns = 0;
+  bool owes_probe = false;
   const auto next_pause = [&] {
     // A revoked token is refused at once, every time.
     if (absl::IsUnauthenticated(status)) return MapWait();
     if (status.ok()) return std::min(kWatchPause, MapWait());
     backoff = std::min(2 * backoff, MapWait());
-    // All programs have lost the coordinator at the same moment.
-    return backoff * (0.5 + 0.5 * random.NextDouble());
+    // All programs have lost the coordinator at the same moment. The time of
+    // the failed request counts, since a revocation waits only for one MapWait.
+    return std::max(std::min(kWatchPause, MapWait()),
+                    backoff * (0.5 + 0.5 * random.NextDouble()) -
+                        absl::Nanoseconds(clock_.NowNs() - asked_ns));
   };
   while (Pause(next_pause())) {
     // Tickets may have become due during an outage, and the coordinator replies
     // to version 0 at once.
     const bool has_failed = !status.ok();
+    owes_probe |= has_failed;
+    asked_ns = clock_.NowNs();
     absl::StatusOr<proto::ClusterMap> map =
         coordinators_->GetMap(has_failed ? 0 : map_version, MapWait());
     status = map.status();
@@ -135,9 +142,11 @@ void Refresher::Run(uint64_t map_version) {
     Publish(std::make_shared<const proto::ClusterMap>(*std::move(map)));
     // `whale admin rotate-key` ends tickets early, and the map does not show
     // it. So one ticket is renewed as a probe, unless the map has just changed
-    // and the coordinator may be busy with a failover. If the probe has a new
-    // key, the tickets of all other clients are due.
-    status = Renew(DueClients(/*probes=*/is_quiet));
+    // and the coordinator may be busy with a failover. After a back-off, the
+    // probe is late already. If it has a new key, the tickets of all other
+    // clients are due.
+    status = Renew(DueClients(/*probes=*/is_quiet || owes_probe));
+    owes_probe = false;
     if (status.ok()) status = Renew(DueClients(/*probes=*/false));
   }
 }

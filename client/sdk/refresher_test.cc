@@ -38,6 +38,7 @@ struct State {
   uint64_t renew_after_us = kHourUs;
   absl::Status ticket_error;
   absl::Status map_error;
+  int maps_before_first_ticket = 0;
   bool holds_tickets = false;
   bool is_cancelled = false;
   uint64_t known_version = 0;  // of the last request for a map
@@ -96,7 +97,9 @@ class FakeCoordinators final : public Refresher::Coordinators {
   }
   Refresher::Ticket GetTicket(const proto::GetTicketRequest& request) override {
     const bool is_held = world_.Change([](State& state) {
-      ++state.ticket_requests;
+      if (++state.ticket_requests == 1) {
+        state.maps_before_first_ticket = state.map_requests;
+      }
       return state.holds_tickets;
     });
     const State state = world_.Await([is_held](const State& state) {
@@ -171,6 +174,21 @@ TEST_F(RefresherTest, AfterAnOutageItWaitsForNoNewerMap) {
   EXPECT_EQ(world_.Now().known_version, 0U);
   world_.Change([](State& state) { state.map_error = absl::OkStatus(); });
   EXPECT_EQ(TicketIn(AwaitTicket(id)).holder, 71U);
+}
+
+TEST_F(RefresherTest, FirstMapAfterAnOutageBringsAProbe) {
+  world_.Change(
+      [](State& state) { state.map_error = absl::UnavailableError("down"); });
+  const uint64_t id = Add(71);
+  world_.Await([](const State& state) { return state.map_requests > 0; });
+  const int before = world_.Change([](State& state) {
+    state.map_error = absl::OkStatus();
+    state.map = MapOf(5);
+    state.key = 3;
+    return state.map_requests;
+  });
+  EXPECT_EQ(TicketIn(AwaitTicket(id)).key, 3U);
+  EXPECT_EQ(world_.Now().maps_before_first_ticket, before + 1);
 }
 
 TEST_F(RefresherTest, OneProbeFindsANewKeyForAll) {
