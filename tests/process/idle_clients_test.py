@@ -117,6 +117,11 @@ class IdleClientsTest(TestCase):
                 self.assertFalse(patient.done())
                 self.cluster.resume(1)
                 await patient
+
+            options = {"cluster": self.cluster.address, "token": TOKENS["kept"]}
+            for more in {}, {"timeout": "1m30.5s"}, {"timeout": "1d"}:
+                async with aio.connect_with({**options, **more}) as client:
+                    await client.read_changes(0)
         asyncio.run(read())
 
     def end_all_tickets(self):

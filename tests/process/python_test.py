@@ -507,6 +507,18 @@ class AioTest(unittest.IsolatedAsyncioTestCase):
             await anext(watch)
         self.assertRaisesRegex(whale.Error, "the client is closed", client.cluster)
 
+    async def test_watch_of_keys_continues_the_position_of_any_watch(self):
+        position = (await self.client.watch("ko/")).position
+        first = await self.client.put("ko/1", bytes(100_000), ttl=3600)
+        await self.client.delete("ko/1")
+        watch = await self.client.watch("ko/", position=position, keys_only=True)
+        put = await anext(watch)
+        self.assertEqual(put[:3], (b"ko/1", first, b""))
+        self.assertIsNotNone(put[3])
+        rest = await self.client.watch("ko/", position=watch.position)
+        for deleted in await anext(watch), await anext(rest):
+            self.assertEqual((deleted.key, deleted.value), (b"ko/1", None))
+
     async def test_many_puts_at_a_time(self):
         keys = {b"aio/%d" % i for i in range(3000)}
         versions = await asyncio.gather(*(self.client.put(k, k) for k in keys))

@@ -1,6 +1,7 @@
 """The change feed for asyncio."""
 import asyncio
 import math
+import re
 import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Callable, Dict, Optional
@@ -11,6 +12,17 @@ from ._errors import DeadlineExceeded, Error
 from ._requests import Data, Time, to_ms, to_wait_ms
 from ._session import Session
 from ._watch import Feed, waits_of
+
+_SECONDS = {"ns": 1e-9, "us": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600, "d": 86400}
+
+
+def _timeout_of(options: Dict[str, str]) -> float:
+    """The client's timeout in seconds. The library has accepted the text, such as "1m30s"."""
+    text = options.get("timeout", "5s")
+    if text.endswith("inf"):
+        return math.inf
+    return round(sum(float(number) * _SECONDS[unit]
+                     for number, unit in re.findall(r"([0-9.]+)([num]?s|[mhd])", text)), 9)
 
 
 class ChangeReader:
@@ -30,8 +42,7 @@ class ChangeReader:
              timeout: Optional[Time]) -> "asyncio.Future[Changes]":
         began = time.monotonic()
         wait_s = min(max(to_ms(wait), 0), 1000) / 1000
-        timeout_ms = (int(self._options["timeout"][:-len("ms")]) if timeout is None
-                      else to_wait_ms(timeout))
+        timeout_ms = to_wait_ms(_timeout_of(self._options) if timeout is None else timeout)
 
         def read() -> Changes:
             if self._is_closed:
