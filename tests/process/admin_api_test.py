@@ -142,11 +142,12 @@ class AdminApiTest(TestCase):
                 return None
         return wait_for("the status", known)[0]
 
-    def reason(self, call, request):
+    def reason(self, call, request, *metadata):
         """Retries as a controller does. Returns "" if the request is accepted."""
         def outcome():
             try:
-                getattr(services.AdminStub(self.channel), call)(request, metadata=bearer("admin"))
+                getattr(services.AdminStub(self.channel), call)(
+                    request, metadata=[*bearer("admin"), *metadata])
                 return [""]
             except grpc.RpcError as error:
                 if error.code() == grpc.StatusCode.UNAVAILABLE:
@@ -172,6 +173,15 @@ class AdminApiTest(TestCase):
             self.assertEqual([not self.reason("SetChain", one) for one in requests],
                              [not one for one in first])
             self.reason("SetChain", pb.SetChainRequest())
+
+    def test_same_request_of_another_caller_is_no_retry(self):
+        self.cluster.start(1, 2, 3)
+        wait_for("the cluster", lambda: [s.active for s in self.shards()] == [True])
+        for call, request in (("StartMaintenance", pb.ServerRequest(server_id=2)),
+                              ("SetPolicy", pb.SetPolicyRequest(fields=["evicts"]))):
+            request.if_revision = self.status().plan_revision
+            self.assertEqual([self.reason(call, request, ("whale-caller", name)) for name in "aba"],
+                             ["", "REFUSAL_PLAN_CHANGED", ""])
 
     def test_every_change_obeys_its_revision(self):
         self.cluster.start(1, 2, 3)

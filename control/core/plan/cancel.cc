@@ -85,7 +85,15 @@ absl::StatusOr<std::string> PlanCancel(const proto::CancelPlanRequest&,
   std::vector<std::string> continuing;
   std::set<uint32_t> returned;
   for (proto::StoredShard& shard : *state->mutable_shards()) {
-    if (shard.placed_before().empty()) continue;
+    if (shard.placed_before().empty()) {
+      if (AwaitsPlaced(shard) && !shard.outgoing().empty()) {
+        continuing.push_back(absl::StrCat(
+            "shard ", shard.shard(),
+            " keeps moving, because an upgrade or another change has left no "
+            "record of its earlier servers; use `whale admin move-shard`"));
+      }
+      continue;
+    }
     if (std::string why = WhyMoveContinues(shard); !why.empty()) {
       continuing.push_back(std::move(why));
       continue;

@@ -240,6 +240,15 @@ TEST(ControllersInAnUpgrade, WaitForItsEnd) {
   }
 }
 
+TEST_F(Controllers, MoveFromBeforeTheUpgradeIsNotDenied) {
+  AddAbsentServers();
+  ASSERT_TRUE(Ask("MoveShard", PlanMoveShard, MoveOf(3, 4)).ok());
+  proto::StoredState state = cluster_.stored();
+  state.mutable_shards(0)->clear_placed_before();
+  EXPECT_EQ(proto::RefusalOf(PlanCancel({}, &state).status()),
+            proto::REFUSAL_CANNOT_CANCEL);
+}
+
 class Maintenance : public Controllers {
  protected:
   Maintenance() : Controllers(3) {}
