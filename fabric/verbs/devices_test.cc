@@ -364,6 +364,9 @@ TEST_F(MockDevices, ProbeTriesEachKindOfRequest) {
     mock::UseProfile(Named(driver));
     EXPECT_EQ(verbs::ProbeDevice({}).status(), absl::OkStatus()) << driver;
   }
+  EXPECT_EQ(
+      verbs::ProbeDevice(ParseVerbsOptions("flush=receiver").value()).status(),
+      absl::OkStatus());
   mock::UseProfile(Named("mana"));
   EXPECT_THAT(std::string(verbs::ProbeDevice({}).status().message()),
               HasSubstr("cannot WRITE inline data"));

@@ -117,10 +117,7 @@ absl::Status MoveBytes(Fabric& fabric, std::byte* memory) {
                    "the device reads other bytes than it has written");
 }
 
-}  // namespace
-
-absl::StatusOr<DeviceAbilities> ProbeDevice(VerbsOptions options) {
-  options.serves_clients = true;
+absl::StatusOr<DeviceAbilities> ProbeOnce(const VerbsOptions& options) {
   WHALE_ASSIGN_OR_RETURN(const SharedMemory memory,
                          SharedMemory::CreatePrivate(size_t{3} * kProbeBytes));
   LocalExchangeHub hub;
@@ -129,6 +126,19 @@ absl::StatusOr<DeviceAbilities> ProbeDevice(VerbsOptions options) {
   WHALE_RETURN_IF_ERROR(MoveBytes(*fabric, memory.data()));
   return DeviceAbilities{.max_connections = fabric->max_connections(),
                          .on_demand_paging = fabric->CheckOnDemandPaging()};
+}
+
+}  // namespace
+
+absl::StatusOr<DeviceAbilities> ProbeDevice(VerbsOptions options) {
+  options.serves_clients = true;
+  // The probe's memory need not survive anything.
+  options.persist = [](const std::byte*, size_t) { return uint64_t{0}; };
+  options.is_durable = [](uint64_t) { return true; };
+  WHALE_RETURN_IF_ERROR(ProbeOnce(options).status());
+  // Pools on disks are flushed by their owners.
+  options.flush.insist = FlushMethod::kReceiverFlush;
+  return ProbeOnce(options);
 }
 
 }  // namespace whale::fabric::verbs

@@ -90,8 +90,9 @@ void AddProbe(const PortChoice& choice, const fabric::VerbsOptions& options,
          is_a_request
              ? absl::StrCat("if the port is set up correctly, the driver of ",
                             choice.port.device,
-                            " is at fault: install a newer rdma-core, or use "
-                            "--fabric tcp")
+                            " is at fault: use --fabric tcp, or a newer "
+                            "rdma-core with Whale's package, since the archive "
+                            "brings its own")
              : ""});
     return;
   }
