@@ -18,6 +18,8 @@ function(stage_page path name)
   string(REGEX REPLACE "\\]\\(((\\.\\./)*)\\.\\./deploy/example" "](\\1example" text "${text}")
   # The sources are not installed, so a link to them keeps only its text.
   string(REGEX REPLACE "\\[([^]]+)\\]\\((\\.\\./)+(client|tests)/[^)]*\\)" "\\1" text "${text}")
+  string(REGEX REPLACE "\\[([^]]+)\\]\\((logstore|metadata_mcast|primary|chain)/[^)]*\\)" "\\1"
+    text "${text}")
   file(WRITE ${staged}/${name} "${text}")
 endfunction()
 
