@@ -30,6 +30,11 @@ LOADS: dict[str, dict[str, Flags]] = {
         for micros in (10, 50)}}
 
 
+def simulated_operations(load: Flags) -> int:
+    """The simulator holds all logs of a run in memory."""
+    return 3000 if int(str(load["value_bytes"])) <= 4096 else 600
+
+
 def as_words(flags: Flags) -> list[str]:
     return [f"--{name.replace('_', '-')}" + ("" if value is True else f"={value}")
             for name, value in sorted(flags.items()) if value is not False]
@@ -41,7 +46,8 @@ def main(arguments: list[str]) -> int:
         return 2
     for group, loads in LOADS.items():
         for name, load in loads.items():
-            command = [*arguments, *as_words(SET_UP | load)]
+            length: Flags = {} if arguments[1:] else {"operations": simulated_operations(load)}
+            command = [*arguments, *as_words(SET_UP | load | length)]
             print(f"\n== {group}: {name} ==\n$ {shlex.join(command)}", flush=True)
             if code := subprocess.run(command).returncode:
                 return code

@@ -2,7 +2,7 @@
 import statistics
 from typing import Iterator
 
-from experiments import LOADS, SET_UP, SIZES, Flags
+from experiments import LOADS, SET_UP, SIZES, Flags, simulated_operations
 from plots import Plot
 from publishing.lab import Lab
 from publishing.rows import Exact, Figure, Points, Row
@@ -16,7 +16,6 @@ PLOTS = {"authors-sizes": Plot("Puts at one primary with five replicas (simulate
 OTHERS = (*OTHER_METHODS, "pipeline")
 METHODS = ("whale", *OTHERS)
 SEEDS = (1, 2, 3)
-OPERATIONS, OPERATIONS_OF_LARGE = 3000, 600  # the simulator holds all logs of a run
 
 
 def median(simulator: Simulator, load: Flags, method: str, figure: str) -> float:
@@ -24,7 +23,7 @@ def median(simulator: Simulator, load: Flags, method: str, figure: str) -> float
     flags = {**SET_UP, **load, "method": method}
     if method != "whale":
         flags.pop("mirrors", None)  # so that one run serves all numbers of mirrors
-    case = Case(OPERATIONS if int(str(load["value_bytes"])) <= 4096 else OPERATIONS_OF_LARGE, flags)
+    case = Case(simulated_operations(load), flags)
     return statistics.median(simulator.result(case.but(seed=seed))[figure] for seed in SEEDS)
 
 
