@@ -190,8 +190,10 @@ class AdminApiTest(TestCase):
         for method in pb.DESCRIPTOR.services_by_name["Admin"].methods:
             if method.name not in ("CheckPlan", "Forecast", "Recover"):
                 request = getattr(pb, method.input_type.name)(if_revision=revision + 1)
-                self.assertEqual(self.reason(method.name, request), "REFUSAL_PLAN_CHANGED", method.name)
-        self.assertEqual(self.reason("Drain", pb.ServerRequest(server_id=1)), "REFUSAL_TOO_FEW_SERVERS")
+                self.assertEqual(self.reason(method.name, request), "REFUSAL_PLAN_CHANGED",
+                                 method.name)
+        self.assertEqual(self.reason("Drain", pb.ServerRequest(server_id=1)),
+                         "REFUSAL_TOO_FEW_SERVERS")
 
         def admin(*words, code=0):
             return self.cluster.tool("admin", *words, *self.tls, "--token-file",
@@ -212,7 +214,8 @@ class AdminApiTest(TestCase):
         first, second = re.findall(r"```python\n(.*?)```", PAGE, re.S)
         (WORK / "maintain.py").write_text(first[:first.index("\nrequest = ")] + second)
         # The command asks this test to restart the server, and waits for that.
-        command = f'touch {self.directory}/asks-$0; while test -e {self.directory}/asks-$0; do sleep 0.1; done'
+        command = (f'touch {self.directory}/asks-$0; '
+                   f'while test -e {self.directory}/asks-$0; do sleep 0.1; done')
         copies = [self.enterContext(subprocess.Popen(
             [sys.executable, "maintain.py", self.address, "sh", "-c", command], cwd=WORK))
             for _ in range(2)]
