@@ -63,7 +63,8 @@ class OutputTest(Watching):
             text, lines = self.watch(*flags), self.watch(*flags, *stored)
             run("put", "thumb/1", "v" * 100_000, "--ttl", "1h")
             first = json.loads(read_line(lines.stdout))
-            self.assertEqual(set(first), {"change", "key", "ttl_ms", "version", "shard", "position"})
+            self.assertEqual(set(first),
+                             {"change", "key", "ttl_ms", "version", "shard", "position"})
             self.assertRegex(read_line(text.stdout),
                              rf"^put\tthumb/1\t{first['version']}\t\\@3\d{{6}}\n")
             lines.send_signal(signal.SIGINT)

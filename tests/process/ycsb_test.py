@@ -52,7 +52,8 @@ class YcsbTest(unittest.TestCase):
                              "--processes", 2, "--durability", "replicated",
                              "--consistency", "stale", "--any-replica")
         self.assertEqual([report["client"][name] for name in
-                          ("durability", "consistency", "any_replica")], ["replicated", "stale", True])
+                          ("durability", "consistency", "any_replica")],
+                         ["replicated", "stale", True])
         self.assertEqual([shard["policy"]["reads"] for shard in report["cluster"]["shards"]],
                          2 * ["leased"])
         load, phase = report["phases"]
