@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <cstring>
+#include <utility>
 
 #include "common/check.h"
 
@@ -34,14 +35,32 @@ const BlockGroup& Slicer::Next(const BlockGroup& group, uint64_t done_bytes) {
 }
 
 void Slicer::OnSynced(uint64_t bytes, int64_t ns) {
-  if (bytes >= slice_bytes_ && ns < limits_.max_ns / 2) {
+  EstimateLatency({bytes, ns});
+  const int64_t transfer_ns = ns - latency_ns_;
+  if (bytes >= slice_bytes_ && transfer_ns < limits_.max_ns / 2) {
     slice_bytes_ *= 2;
     return;
   }
   // If a small sync has stalled, that says nothing about the disk's bandwidth.
-  if (ns <= limits_.max_ns || bytes <= limits_.min_bytes) return;
-  const auto parts = static_cast<uint64_t>(ns / limits_.max_ns) + 1;
+  if (transfer_ns <= limits_.max_ns || bytes <= limits_.min_bytes) return;
+  const auto parts = static_cast<uint64_t>(transfer_ns / limits_.max_ns) + 1;
   slice_bytes_ = std::max(std::bit_floor(bytes / parts), limits_.min_bytes);
+}
+
+// Two syncs of clearly different sizes tell latency from bandwidth. Each change
+// of the slices gives such a pair, so a wrong estimate lasts for one step.
+void Slicer::EstimateLatency(const Sync& sync) {
+  WHALE_CHECK(sync.bytes > 0 && sync.ns >= 0);
+  const Sync last = std::exchange(last_, sync);
+  const auto [small, large] = std::ranges::minmax(last, sync, {}, &Sync::bytes);
+  if (large.bytes >= 2 * small.bytes) {
+    const double ns_per_byte = static_cast<double>(large.ns - small.ns) /
+                               static_cast<double>(large.bytes - small.bytes);
+    latency_ns_ =
+        small.ns -
+        static_cast<int64_t>(ns_per_byte * static_cast<double>(small.bytes));
+  }
+  latency_ns_ = std::clamp<int64_t>(latency_ns_, 0, std::min(last.ns, sync.ns));
 }
 
 }  // namespace whale::pmem

@@ -19,8 +19,9 @@ namespace whale::pmem {
 struct SliceLimits {
   // A power of two, and at least one block.
   uint64_t min_bytes = PersistenceDomain::Syncs::kUsualGroupBytes;
-  // Slices grow or shrink until they take from half of this to all of it. So a
-  // fast disk hardly ever gets an additional sync.
+  // Slices grow or shrink until their bytes take from half of this to all of
+  // it. So a fast disk hardly ever gets an additional sync. The time that even
+  // the smallest sync takes does not count, since more slices only multiply it.
   int64_t max_ns = 200'000'000;
 };
 
@@ -36,8 +37,17 @@ class Slicer {
   void OnSynced(uint64_t bytes, int64_t ns);
 
  private:
+  struct Sync {
+    uint64_t bytes = 0;
+    int64_t ns = 0;
+  };
+
+  void EstimateLatency(const Sync& sync);
+
   const SliceLimits limits_;
   uint64_t slice_bytes_;
+  Sync last_;
+  int64_t latency_ns_ = 0;  // the part of a sync that its size does not explain
   BlockGroup slice_;
 };
 

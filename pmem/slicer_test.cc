@@ -15,10 +15,12 @@ namespace {
 constexpr int64_t kMs = 1'000'000;
 
 // Returns the size at which slices stay on such a disk.
-uint64_t SettledBytes(Slicer* slicer, uint64_t bytes_per_ms) {
+uint64_t SettledBytes(Slicer* slicer, uint64_t bytes_per_ms,
+                      int64_t latency_ms = 0) {
   for (int i = 0; i < 20; ++i) {
     const uint64_t bytes = slicer->slice_bytes();
-    slicer->OnSynced(bytes, static_cast<int64_t>(bytes / bytes_per_ms) * kMs);
+    const auto transfer_ms = static_cast<int64_t>(bytes / bytes_per_ms);
+    slicer->OnSynced(bytes, (latency_ms + transfer_ms) * kMs);
   }
   return slicer->slice_bytes();
 }
@@ -30,6 +32,30 @@ TEST(Slicer, FollowsTheBandwidthOfTheDisk) {
   EXPECT_EQ(SettledBytes(&slicer, 5'000), 512 * kKiB);
   EXPECT_EQ(SettledBytes(&slicer, 100), 256 * kKiB);
   EXPECT_EQ(SettledBytes(&slicer, 125'000), 16 * kMiB);
+}
+
+TEST(Slicer, LatencyDoesNotCapTheBandwidth) {
+  for (const int64_t latency_ms : {150, 300, 2000}) {
+    SCOPED_TRACE(latency_ms);
+    Slicer slicer;
+    slicer.OnSynced(4096, latency_ms * kMs);
+    EXPECT_EQ(SettledBytes(&slicer, 125'000, latency_ms), 16 * kMiB);
+    EXPECT_EQ(SettledBytes(&slicer, 5'000, latency_ms), 512 * kKiB);
+  }
+}
+
+TEST(Slicer, FollowsTheLatencyOfTheDisk) {
+  Slicer slicer;
+  EXPECT_EQ(SettledBytes(&slicer, 125'000), 16 * kMiB);
+  EXPECT_EQ(SettledBytes(&slicer, 125'000, 300), 16 * kMiB);
+  EXPECT_EQ(SettledBytes(&slicer, 5'000), 512 * kKiB);
+}
+
+TEST(Slicer, StallsDoNotPassForLatency) {
+  Slicer slicer;
+  slicer.OnSynced(4096, 3000 * kMs);
+  slicer.OnSynced(65536, 3000 * kMs);
+  EXPECT_EQ(SettledBytes(&slicer, 1'000), 256 * kKiB);
 }
 
 TEST(Slicer, SmallSyncsChangeNothing) {
