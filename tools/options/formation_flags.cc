@@ -101,8 +101,7 @@ void AddSyncs(Options* options, bool* syncs_majority, const char* shown) {
       "take the last acknowledged writes. If a server is absent after a power "
       "loss, a corrupt last sync on another can take them too, usually without "
       "a report, and a very recent snapshot can let versions and fencing "
-      "tokens "
-      "repeat",
+      "tokens repeat",
       [syncs_majority](std::string_view text) -> absl::Status {
         if (text != "all" && text != "majority") {
           return absl::InvalidArgumentError("it must be `all` or `majority`");
