@@ -31,6 +31,8 @@ void Sessions::SetLease(int64_t lease_ns) {
 // Numbers for the writes that wait, as far as session and window allow.
 void Sessions::PumpTurn(Shard* shard) {
   if (ticket_.pass().ticket.role == wire::Role::kReader) RefuseWrites(shard);
+  // A session may also open meanwhile, if its request was already queued.
+  if (awaits_ticket()) return;
   while (PendingOperation* operation = shard->turn.front()) {
     if (shard->session_state != Shard::Session::kOpen) {
       OpenSession(shard);
@@ -51,7 +53,7 @@ void Sessions::PumpTurn(Shard* shard) {
 void Sessions::OpenSession(Shard* shard) {
   WHALE_DCHECK(shard->session_state != Shard::Session::kOpen);
   if (shard->session_state == Shard::Session::kOpening) return;
-  if (!ticket_.exists() || await_ticket_until_ns_ != INT64_MAX) return;
+  if (!ticket_.exists()) return;
   const bool is_new = shard->session_state == Shard::Session::kNone;
   if (is_new) {
     // Unique: numbers come again only after 2^24 sessions.

@@ -284,5 +284,27 @@ TEST(RequestWindowTest, FullAtItsBound) {
   EXPECT_TRUE(window.full());
 }
 
+// A server that was cut off still takes the old ticket.
+TEST_F(SessionTest, SessionThatOpensDuringAnOverdueRenewalTakesNoWrite) {
+  core_->OnMap(MakeMap(1, 1));
+  GiveTicket();
+  const auto get = Get("key");
+  Reply(TakeOne(), Result::kNotFound);
+  clock_.Advance(3 * kRenewAfterNs);
+  const auto put = Put("key", "value");
+  answer_sessions_ = false;
+  const SentRequest open = TakeOne();
+  ASSERT_EQ(open.header.type, RequestType::kOpenSession);
+  Reply(open, Result::kOk);
+  ASSERT_TRUE(Take().empty());
+  answer_sessions_ = true;
+  GiveTicket(kClient + 1);
+  const SentRequest sent = TakeRetry();
+  EXPECT_EQ(wire::ClientOf(sent.header.session), kClient + 1);
+  Reply(sent, Result::kOk, 16);
+  ASSERT_TRUE(put->has_value());
+  EXPECT_TRUE((*put)->status.ok());
+}
+
 }  // namespace
 }  // namespace whale::client::sessions_test
