@@ -30,6 +30,12 @@ void Readiness::OnAnswer(int64_t round_ns) {
   served_after_ns_ = std::max(served_after_ns_.load(), round_ns);
 }
 
+void Readiness::OnAnswerOfHalf(int64_t round_ns, int64_t lease_ns) {
+  const std::lock_guard lock(mutex_);
+  if (is_new_ || is_cut_off_ || round_ns - served_after_ns_ >= lease_ns) return;
+  silent_rounds_ = std::min(silent_rounds_, 1);
+}
+
 std::string_view Readiness::WhyNotReady() const {
   if (stops_soon_ || is_stopping_) return "it stops";
   if (is_new_) return "no shard has served it a read yet";

@@ -42,6 +42,10 @@ class Readiness {
   Round BeginRound(int64_t now_ns);
   // A probe of the round that began at `round_ns` has succeeded.
   void OnAnswer(int64_t round_ns);
+  // One of a shard's two members has replied in that round. Either the other
+  // one is silent, or the gateway is cut off together with this one. So the
+  // round is excused only while a failover may be waiting for the lease.
+  void OnAnswerOfHalf(int64_t round_ns, int64_t lease_ns);
   // Updates is_ready. Each change is returned to one caller.
   Change Judge(int64_t now_ns);
   // Load balancers hear of a stop at once, and Sentinel clients after OnStop.

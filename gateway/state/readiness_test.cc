@@ -114,5 +114,17 @@ TEST_F(ReadinessTest, GatewayThatLosesItsTokensIsReady) {
   EXPECT_EQ(readiness_.Judge(now_ns_ + 7 * kSecondNs), Change::kRegained);
 }
 
+TEST_F(ReadinessTest, OneOfTwoMembersKeepsItReadyOnlyForALease) {
+  constexpr int kLeaseSeconds = 30;
+  readiness_.ProbeAlways();
+  Tick();
+  readiness_.OnAnswer(now_ns_);
+  int seconds = 1;
+  for (; seconds < 100 && Tick() == Change::kNone; ++seconds) {
+    readiness_.OnAnswerOfHalf(now_ns_, kLeaseSeconds * kSecondNs);
+  }
+  EXPECT_EQ(seconds, kLeaseSeconds - 1 + Readiness::kMaxSilentRounds);
+}
+
 }  // namespace
 }  // namespace whale::gateway::readiness_test

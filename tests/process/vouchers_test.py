@@ -89,6 +89,17 @@ class VouchersTest(TestCase):
         self.cluster.pause(2)
         wait_for("503", lambda: not is_ready())
 
+    def test_gateway_stays_ready_beside_a_silent_member_of_two(self):
+        self.start({member: member for member in (COORDINATOR, *SERVERS)},
+                   "--metrics-port", PORT + 2)
+        self.cluster.tool("admin", "set-replicas", 2, "--wait")
+        self.cluster.tool("admin", "set-policy", "--lease", "60s", "--wait")
+        wait_for("the first probe", is_ready)
+        self.cluster.pause(self.cluster.status()["shards"][0]["replicas"][1]["server"])
+        for _ in range(SILENT_ROUNDS):
+            time.sleep(1)
+            self.assertTrue(is_ready())
+
     def test_boot_id_that_a_container_has_invented_gets_no_vouchers(self):
         if run("unshare", "--mount", "true", code=None).returncode != 0:
             self.skipTest("needs root")
