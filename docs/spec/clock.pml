@@ -15,6 +15,8 @@
    has jumped forward. STEPS: so often the clock of host 0, which also runs the
    coordinator, steps, slews or is corrected. LEARNERS and SPLIT add those, and
    PLAIN a put without a TTL, which follows no time record and sets no clock.
+   LEAPS: so often a replica finds that its machine's clock has leapt, either
+   because it has slept, or because all clocks of host 0 have jumped.
    Every other #ifdef is a rule broken on purpose. */
 #ifndef N
 #define N 2
@@ -35,6 +37,10 @@
 #define STEPS 0
 #endif
 
+#ifndef LEAPS
+#define LEAPS 0
+#endif
+
 #define L (CHANGES + TICKS + 6)
 #define NONE 255
 #define RECENT 1 /* a put needs no time record if the last is no older */
@@ -53,6 +59,8 @@ byte server[N]; /* follows it */
 byte wall[N];   /* the wall clock of the replica's host */
 byte count[N];  /* the shard's clock at this replica */
 bit runs[N];    /* the replica has one */
+byte doubted[N]; /* what the machine's clock has shown since before a leap */
+byte before[N];  /* the latest clock before that leap */
 bit member[N];
 byte known[N];
 byte primary;
@@ -61,8 +69,13 @@ mtype = { WHOLE, COPIES, HAS_TIME, SERVES };
 mtype split = WHOLE; /* from COPIES on, the replicas are the child's */
 byte parent;         /* the parent's clock */
 #define IS_SERVING (primary != NONE && (split == WHOLE || split == SERVES))
+#ifdef PUT_IN_DOUBT
+#define MAY_ORDER IS_SERVING
+#else
+#define MAY_ORDER (IS_SERVING && doubted[primary] == 0)
+#endif
 
-byte ticks, changes, restarts, pauses, steps;
+byte ticks, changes, restarts, pauses, steps, leaps;
 #define TRUE_TIME (10 + ticks)
 bit has_put, has_plain, has_swept, was_fast;
 
@@ -108,7 +121,8 @@ inline append_put() {
   known[primary] = length
 }
 
-inline forget(r) { runs[r] = 0; count[r] = 0 }
+inline end_doubt(r) { doubted[r] = 0; before[r] = 0 }
+inline forget(r) { runs[r] = 0; count[r] = 0; end_doubt(r) }
 
 inline cut_at(end) {
   do
@@ -137,7 +151,7 @@ inline learn(r) {
 #ifdef OLD_BACKUP
      :: r == 1 && count[r] > ordered[known[r]]
 #endif
-     :: else -> count[r] = ordered[known[r]]; runs[r] = 1
+     :: else -> count[r] = ordered[known[r]]; runs[r] = 1; end_doubt(r)
      fi
   :: else
   fi;
@@ -159,7 +173,8 @@ inline tick(fast, stopped, deaf) {
 #else
        gain = fast && count[i] + 1 < server[i];
 #endif
-       count[i] = (count[i] > 0 -> count[i] + 1 + gain : 0)
+       count[i] = (count[i] > 0 && doubted[i] == 0 -> count[i] + 1 + gain : count[i]);
+       doubted[i] = doubted[i] + (doubted[i] > 0)
     :: else
     fi
   }
@@ -175,6 +190,8 @@ inline take_clock(p) {
   EACH(i) { any = any || (member[i] && runs[i]) }
   /* If all were down at once, only right clocks count the outage in full. */
   due = (!any && was_wrong -> 0 : due);
+  /* A replica that is in doubt hands over its count without the leap. */
+  EACH(i) { due = (doubted[i] > 0 -> 0 : due) }
 #ifndef NO_ADVANCE
   EACH(i) {
     if
@@ -185,7 +202,10 @@ inline take_clock(p) {
 #else
     :: member[i] && runs[i] && (put_at == NONE || known[i] > put_at) ->
 #endif
-       count[p] = MAXIMUM(count[p], count[i])
+       if
+       :: count[i] > count[p] + doubted[p] -> count[p] = count[i]; end_doubt(p)
+       :: else
+       fi
     :: else
     fi
   }
@@ -228,6 +248,14 @@ inline begin_epoch(p) {
 }
 
 #define TIME_PASSES (ticks < TICKS)
+#define MAY_LEAP(r) (leaps < LEAPS && primary != NONE && runs[r] && doubted[r] == 0)
+
+inline begin_doubt(r) {
+  leaps++;
+  read_clocks();
+  before[r] = latest;
+  doubted[r] = 1
+}
 
 proctype Replica(byte r) {
   do
@@ -248,6 +276,31 @@ proctype Replica(byte r) {
        pauses++;
        was_wrong = 1;
        tick(0, r, NONE)
+     }
+  :: d_step { /* it sleeps while its clocks run */
+       TIME_PASSES && MAY_LEAP(r) -> begin_doubt(r); tick(0, NONE, NONE); doubted[r] = 1
+     }
+  :: d_step {
+       r == 0 && MAY_LEAP(r) ->
+       begin_doubt(r);
+       was_wrong = 1;
+       doubted[r] = 3;
+       wall[r] = wall[r] + 3;
+       server[r] = server[r] + 3;
+       told = wall[r]
+     }
+  :: d_step { /* it hears of the other hosts' clocks */
+       doubted[r] > 0 && primary != NONE ->
+       read_clocks();
+#if defined(LEAP_COUNTS)
+       count[r] = count[r] + doubted[r];
+#elif defined(LEAP_BY_COORDINATOR)
+       count[r] = count[r] + MINIMUM(doubted[r], BEYOND(told, before[r]));
+#elif !defined(LEAP_IGNORED)
+       count[r] = count[r] + MINIMUM(doubted[r], BEYOND(earliest, before[r]));
+#endif
+       due = (was_wrong -> 0 : due);
+       end_doubt(r)
      }
 #ifdef AHEAD
   :: d_step { TIME_PASSES && !was_fast -> was_fast = 1; tick(1, NONE, r) }
@@ -289,7 +342,7 @@ proctype Shard() {
   :: d_step { TIME_PASSES && !was_fast -> was_fast = 1; tick(1, NONE, NONE) }
 #endif
   :: d_step {
-       IS_SERVING && !has_put ->
+       MAY_ORDER && !has_put ->
        has_put = 1;
        read_clocks();
        /* After a pause, a put may come before news of the other clocks. That
@@ -316,7 +369,7 @@ proctype Shard() {
      }
 #endif
   :: d_step { /* another key is due */
-       IS_SERVING && !has_swept && count[primary] > ORDERED ->
+       MAY_ORDER && !has_swept && count[primary] > ORDERED ->
        has_swept = 1;
        append(count[primary])
      }
@@ -350,7 +403,7 @@ proctype Shard() {
      }
 #endif
   :: IS_SERVING && count[primary] > allowed -> assert(false) /* ends early */
-  :: IS_SERVING && count[primary] < due -> assert(false) /* ends too late */
+  :: IS_SERVING && doubted[primary] == 0 && count[primary] < due -> assert(false) /* ends too late */
   od
 }
 
