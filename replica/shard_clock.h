@@ -6,7 +6,8 @@
 // this replica's log has the count gained more than the time since the put,
 // plus the 0.5 % by which it approaches the server's clock. Any replica can
 // therefore lead with it. If none has a count, only the time on which the
-// clocks of all hosts agree counts as the outage.
+// clocks of all hosts agree counts as the outage. The same holds for a leap of
+// the machine's clock, since a jump looks just like a pause of the process.
 //
 // Thread-safety: none. Durability: none; a restarted replica has no count.
 #ifndef WHALE_REPLICA_SHARD_CLOCK_H_
@@ -27,6 +28,8 @@ struct Moment {
   // The range of the hosts' wall clocks; 0 while `server_ms` is.
   uint64_t earliest_ms = 0;
   uint64_t latest_ms = 0;
+  // The earliest clock as it was last told, without the time since.
+  uint64_t heard_ms = 0;
 };
 
 // Returns true for a time record, and for a client's write with a TTL.
@@ -60,9 +63,14 @@ class ShardClock {
   // From now on this clock gives expiry times. Without a count, the time that
   // has passed on all wall clocks counts.
   void Lead(Moment now);
-  // Members call it regularly, and the primary before a write with a TTL, so
-  // that no correction is saved up.
+  // A replica with a count calls it several times a second, or it sees a leap.
+  // The primary also calls it before a write with a TTL, so that no correction
+  // is saved up.
   void Turn(Moment now);
+  // Returns true if the machine's clock has leapt, and the other clocks have
+  // not confirmed that. NowMs may then go back, so nothing may be ordered by
+  // it. Turn ends this after a second.
+  bool IsInDoubt(Moment now) const;
 
   // What the primary's clock shows; elsewhere an estimate of that. 0 until the
   // server's clock is set.
@@ -76,6 +84,7 @@ class ShardClock {
 
  private:
   void Set(uint64_t time_ms, Moment now);
+  int64_t AgreedNs(Moment now) const;
   int64_t CountNs(Moment now) const;
   uint64_t CountMs(Moment now) const;
   uint64_t ByWallMs(uint64_t wall_ms, Moment now) const;
@@ -84,6 +93,8 @@ class ShardClock {
   bool leads_ = false;
   int64_t count_ns_ = 0;
   int64_t counted_at_ns_ = 0;  // on the machine's clock
+  uint64_t latest_ms_ = 0;     // of that moment
+  int64_t doubted_at_ns_ = 0;  // stale unless it is later than that moment
 };
 
 }  // namespace whale::replica

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include "common/prng.h"
 
 namespace whale::replica::shard_clock_test {
@@ -12,11 +14,20 @@ constexpr uint64_t kStartMs = 1'000'000'000;
 class ShardClockTest : public testing::Test {
  protected:
   void Pass(uint64_t ms) {
+    now_.heard_ms = now_.earliest_ms + ms;
+    PassUnheard(ms);
+  }
+  // All clocks of this machine go on, and no news of the others comes.
+  void PassUnheard(uint64_t ms) {
     now_.machine_ns += static_cast<int64_t>(ms) * 1'000'000;
     now_.server_ms += ms;
     now_.earliest_ms += ms;
     now_.latest_ms += ms;
     clock_.Turn(now_);
+  }
+  void LeadWithTtls() {
+    time_.LearnCommitted(kStartMs, /*lag_ms=*/0);
+    clock_.Lead(now_);
   }
 
   ShardTime time_;
@@ -73,6 +84,40 @@ TEST_F(ShardClockTest, BackupTrustsItsServerOnlyNearItsCount) {
   Pass(11'000);
   clock_.SetByLog(now_);
   EXPECT_EQ(clock_.NowMs(now_), kStartMs);
+}
+
+TEST_F(ShardClockTest, LeapCountsOnceTheOtherClocksConfirmIt) {
+  LeadWithTtls();
+  PassUnheard(60'000);
+  EXPECT_TRUE(clock_.IsInDoubt(now_));
+  EXPECT_EQ(clock_.MinMs(now_), kStartMs);
+  Pass(10);
+  EXPECT_FALSE(clock_.IsInDoubt(now_));
+  EXPECT_EQ(clock_.MinMs(now_), kStartMs + 60'010);
+}
+
+TEST_F(ShardClockTest, UnconfirmedLeapCountsAsFarAsAllClocksAgree) {
+  for (const uint64_t agreed_ms : {0, 20'000}) {
+    LeadWithTtls();
+    const uint64_t before_ms = clock_.MinMs(now_);
+    now_.heard_ms = now_.latest_ms + agreed_ms;
+    PassUnheard(60'000);
+    PassUnheard(999);
+    EXPECT_TRUE(clock_.IsInDoubt(now_));
+    PassUnheard(1);
+    EXPECT_FALSE(clock_.IsInDoubt(now_));
+    EXPECT_EQ(clock_.NowMs(now_),
+              before_ms + std::max<uint64_t>(agreed_ms, 1000));
+  }
+}
+
+TEST_F(ShardClockTest, RecordEndsTheDoubtOfABackup) {
+  time_.Learn(Lsn(64), kStartMs);
+  clock_.SetByLog(now_);
+  PassUnheard(60'000);
+  clock_.SetByLog(now_);
+  Pass(10);
+  EXPECT_EQ(clock_.MinMs(now_), kStartMs + 10);
 }
 
 }  // namespace

@@ -51,6 +51,8 @@ class CoordinatorNode {
   void OnLeadership(int64_t end_ns);
   // Takes no event until then; they come late, in order.
   void PauseUntil(int64_t time_ns);
+  // All clocks of its machine jump, which the process takes for a pause.
+  void Leap(int64_t by_ns);
 
   // Each write to the store takes so much longer from now on.
   void SetStoreDelay(int64_t delay_ns) { store_delay_ns_ = delay_ns; }

@@ -29,6 +29,9 @@ void Moments::OnTold(uint64_t told_ms, uint64_t min_wall_ms,
   // would then only keep the next outage from counting.
   max_told_ms_ = max_wall_ms != 0 ? max_wall_ms : told_ms;
   told_at_ns_ = reading_.unslewed_ns;
+  // A coordinator that has just begun may know only the clock of this host.
+  knows_two_hosts_ |= max_wall_ms != 0;
+  if (max_wall_ms != 0 || !knows_two_hosts_) heard_ms_ = min_told_ms_;
 }
 
 uint64_t Moments::WallMs(int64_t now_ns) const {
@@ -50,7 +53,8 @@ replica::Moment Moments::At(int64_t now_ns, const ClusterClock& server) const {
           .earliest_ms = EarlierKnownMs(min_told_ms_ + age_ms, wall_ms),
           // A primary of 0.20.0 measures an outage up to its server's clock,
           // which may still be ahead after the others were set back.
-          .latest_ms = std::max({max_told_ms_ + age_ms, wall_ms, server_ms})};
+          .latest_ms = std::max({max_told_ms_ + age_ms, wall_ms, server_ms}),
+          .heard_ms = heard_ms_};
 }
 
 }  // namespace whale::node

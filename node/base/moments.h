@@ -43,6 +43,8 @@ class Moments {
   uint64_t min_told_ms_ = 0;
   uint64_t max_told_ms_ = 0;
   int64_t told_at_ns_ = 0;
+  uint64_t heard_ms_ = 0;  // see replica::Moment
+  bool knows_two_hosts_ = false;
 };
 
 }  // namespace whale::node

@@ -36,6 +36,14 @@ TEST_F(MomentsTest, RangeCoversTheCoordinatorAndAllServers) {
   EXPECT_EQ(Now().latest_ms, kToldMs + 7);
 }
 
+TEST_F(MomentsTest, OneHostConfirmsNoLeapIfThereAreOthers) {
+  Tell(kToldMs - 9, 0);
+  EXPECT_EQ(Now().heard_ms, kToldMs - 9);
+  Tell(kToldMs - 5, kToldMs);
+  Tell(kToldMs, 0);
+  EXPECT_EQ(Now().heard_ms, kToldMs - 5);
+}
+
 // A coordinator of 0.20.0 tells no range.
 TEST_F(MomentsTest, OwnWallClockCountsWithoutARange) {
   time_.unix_ms -= 900;

@@ -35,6 +35,7 @@ class PrimaryClock {
   // As in primary::OrderingEffects.
   uint64_t NowMs() const;
   uint64_t LagMs() const;
+  bool IsInDoubt() const;
 
  private:
   bool HasAllTtls(Lsn announced) const;

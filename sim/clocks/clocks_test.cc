@@ -372,6 +372,59 @@ TEST_F(OneClockTest, OneWrongClockMakesAKeyLateByTheOutageAtMost) {
   }
 }
 
+TEST_F(OneClockTest, LeapOfOneHostEndsNoKeyEarly) {
+  for (const int position : {0, 1}) {
+    for (const bool with_coordinator : {false, true}) {
+      SCOPED_TRACE(testing::Message() << position << with_coordinator);
+      Begin();
+      PutKey(60'000);
+      const int64_t end_ms = EndOfKeyMs();
+      const size_t host = rig_->Member(position);
+      rig_->cluster().server(host).clock().Jump(kHourMs * kMillisecond);
+      if (with_coordinator)
+        rig_->cluster().coordinator().Leap(kHourMs * kMillisecond);
+      rig_->Run(2 * kSecond);
+      if (rig_->Member(0) != host) rig_->MakePrimary(host);
+      EXPECT_GE(EndOfKeyMs(), end_ms - 50);
+      EXPECT_LE(EndOfKeyMs(), end_ms + 1000);
+    }
+  }
+}
+
+TEST_F(OneClockTest, PauseOfAllHostsCountsIfTheirClocksRun) {
+  Begin();
+  ASSERT_EQ(rig_->Finish(), "");
+  PutKey(60'000);
+  const int64_t end_ms = EndOfKeyMs();
+  Cluster& cluster = rig_->cluster();
+  const int64_t until_ns = cluster.world().now_ns() + 30 * kSecond;
+  cluster.coordinator().PauseUntil(until_ns);
+  for (size_t i = 0; i < Rig::kServers; ++i) {
+    cluster.server(i).PauseUntil(until_ns);
+  }
+  rig_->Run(30 * kSecond);
+  // A new TTL must not be shortened when the pause is counted.
+  Put();
+  EXPECT_LT(cluster.world().now_ns(), until_ns + kSecond);
+  EXPECT_NEAR(EndOfKeyMs(), end_ms, 50);
+  EXPECT_EQ(rig_->Finish(), "");
+}
+
+TEST_F(OneClockTest, PausedPrimaryTakesTtlsAgainWithoutACoordinator) {
+  Begin();
+  PutKey(60'000);
+  const int64_t end_ms = EndOfKeyMs();
+  rig_->cluster().coordinator().Crash();
+  rig_->Pause(rig_->Member(0), 5 * kSecond);
+  EXPECT_EQ(Do({.type = client::OperationType::kPut,
+                .key = "other",
+                .value = "v",
+                .lifetime_ms = 1000})
+                .status,
+            absl::OkStatus());
+  EXPECT_NEAR(EndOfKeyMs(), end_ms + 5350, 500);
+}
+
 TEST_F(OneClockTest, OutageCountsWhileOnlyTheCoordinatorsClockIsAhead) {
   Begin();
   rig_->ShiftClock(kHourMs);
