@@ -43,6 +43,7 @@ class ClientNode final : public client::MapSource {
 
   uint32_t node() const { return options_.node; }
   client::Core* core() { return core_.get(); }
+  SimClock& clock() { return clock_; }
   void Submit(const client::Operation& operation,
               absl::AnyInvocable<void(client::OperationResult)> done);
   void PauseUntil(int64_t time_ns) { stepper_->PauseUntil(time_ns); }

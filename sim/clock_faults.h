@@ -1,4 +1,4 @@
-// Single wall clocks step and slew while servers restart, and a client checks
+// Single clocks step, slew and leap while servers restart, and a client checks
 // that a TTL lasts as long as it should.
 //
 // Each round puts one key, disturbs clocks before or after that, and reads the
@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -41,8 +42,13 @@ class ClockFaults {
 
   void BeginRound();
   void ChooseWrongHost();
+  void PlanAny();
   void PlanWrongHost();
   void PlanAllClocks();
+  void PlanLeap();
+  void PlanLateCorrection();
+  void PlanLongDisagreement();
+  void PlanCoordinatorAhead();
   void Next();
 
   // These return steps.
@@ -50,10 +56,12 @@ class ClockFaults {
   Step SetWrongClock(int64_t error_ms);
   Step SlewWrongClock(int64_t ppm);
   Step ShiftAllClocks(int64_t by_ms);
-  // `meanwhile` runs in the outage.
-  Step RestartAll(const Step& meanwhile);
+  Step LeapWrongClock(int64_t by_ms);
+  // `meanwhile` runs at the start of the outage.
+  Step RestartAll(const Step& meanwhile, int64_t down_ns = 100 * kMillisecond);
   Step RestartOne();
 
+  void SetError(SimClock* clock, int64_t error_ms);
   void Put();
   void AwaitWhole();
   void Read();
@@ -68,7 +76,11 @@ class ClockFaults {
   int64_t shift_ms_ = 0;    // of all wall clocks
   // The clocks of this round's wrong host, with their usual drifts.
   std::vector<std::pair<SimClock*, int64_t>> wrong_;
+  // What leaps have added to a wall clock.
+  std::map<const SimClock*, int64_t> leapt_ms_;
   std::string key_;
+  int64_t ttl_ns_ = 0;
+  int64_t put_at_ns_ = 0;       // when its put ended
   int64_t lives_until_ns_ = 0;  // the key must be there before this
   int64_t gone_from_ns_ = 0;    // and absent after this
   uint64_t expired_keys_ = 0;

@@ -62,6 +62,8 @@ class SimClock final : public Clock {
   // The process stops just after it has read the clock, or goes on as if that
   // had not been: the next reading is of now, whenever it is asked for.
   void ReadBeforePause() { read_before_ns_ = LocalTime(world_->now_ns()); }
+  // The same for a pause that is over: the next reading is `local_ns`.
+  void ReadEarlier(int64_t local_ns) { read_before_ns_ = local_ns; }
   bool read_before_pause() const { return read_before_ns_.has_value(); }
   void ForgetReading() { read_before_ns_.reset(); }
 

@@ -19,6 +19,8 @@ constexpr int kMaxPausedHosts = 3;
 constexpr int kBusyReads = 20;
 constexpr int64_t kBusyReadPauseNs = 2 * kMillisecond;
 constexpr int64_t kLookAgainNs = 10 * kMillisecond;
+// A little more than the shortest peer lease.
+constexpr int64_t kBeyondVoucherNs = 60 * kMillisecond;
 
 // Returns null while the coordinator has no map.
 const proto::ShardEntry* EntryOfKey(Cluster* cluster, const std::string& key) {
@@ -62,19 +64,44 @@ void PausedHosts::Aim() {
       cluster_->setup().pauses_stop_clocks
           ? Host::kOfServer
           : Pick(random_, {Host::kOfServer, Host::kOfReader, Host::kOfBoth});
+  if (random_.Chance(0.25)) host_ = Host::kNone;
+  stall_ = host_ == Host::kOfServer
+               ? Pick(random_,
+                      {Stall::kNone, Stall::kBeforeVoucher, Stall::kInCallback})
+               : Stall::kNone;
   reader_ = workload_->AddIdleClient(host_ == Host::kOfBoth ? server_ : 0);
-  Read(kBusyReads, [this] { Pause(); });
+  Read(kBusyReads, [this] {
+    if (stall_ != Stall::kBeforeVoucher) return Pause();
+    After(kBeyondVoucherNs, [this] { StallBeforeVoucher(); });
+  });
+}
+
+// The third get after a rest asks for a voucher, which the server still gives.
+void PausedHosts::StallBeforeVoucher() {
+  Read(2, [this] {
+    Get();
+    // The client has sent it by then, and no reply has come.
+    After(4 * kMicrosecond, [this] {
+      workload_->client(reader_).PauseUntil(cluster_->world().now_ns() +
+                                            2 * kLookAgainNs);
+      After(kLookAgainNs, [this] { Pause(); });
+    });
+  });
 }
 
 void PausedHosts::Read(int count, const std::function<void()>& then) {
   if (count == 0) return then();
+  Get();
+  After(kBusyReadPauseNs, [this, count, then] { Read(count - 1, then); });
+}
+
+void PausedHosts::Get() {
   workload_->Submit(reader_,
                     {.type = client::OperationType::kGet,
                      .key = key_,
                      .replica = server_,
                      .timeout_ns = 200 * kMillisecond},
                     "", /*final_read=*/false, [](size_t) {});
-  After(kBusyReadPauseNs, [this, count, then] { Read(count - 1, then); });
 }
 
 void PausedHosts::Pause() {
@@ -84,40 +111,81 @@ void PausedHosts::Pause() {
   const auto lease_ns =
       static_cast<int64_t>(cluster_->setup().lease_us) * kMicrosecond;
   until_ns_ = world.now_ns() + 2 * lease_ns + kSecond;
-  is_paused_ = true;
   SetLinks(/*are_cut=*/true);
+  if (host_ == Host::kNone) return ReadUntilExcluded(/*looks=*/0);
+  is_paused_ = true;
+  ClientNode& reader = workload_->client(reader_);
+  stalled_at_ns_ = reader.clock().NowNs();
+  if (stall_ != Stall::kNone) reader.PauseUntil(until_ns_);
   if (host_ != Host::kOfReader)
     cluster_->server(server_ - 1).PauseWithClockUntil(until_ns_);
-  if (host_ != Host::kOfServer)
-    workload_->client(reader_).PauseWithClockUntil(until_ns_);
+  if (host_ != Host::kOfServer) reader.PauseWithClockUntil(until_ns_);
   OverwriteOnceExcluded();
 }
 
-void PausedHosts::OverwriteOnceExcluded() {
-  const auto read_again = [this] {
-    Continue();
-    Read(kBusyReads, [this] {
-      SetLinks(/*are_cut=*/false);
-      server_ = 0;
-      if (++faults_ < kMaxPausedHosts) After(kLookAgainNs, [this] { Aim(); });
-    });
-  };
-  const int64_t left_ns = until_ns_ - cluster_->world().now_ns();
-  if (left_ns <= 0) return read_again();
+bool PausedHosts::IsExcluded() const {
   const proto::ShardEntry* shard = EntryOfKey(cluster_, key_);
-  if (shard == nullptr || !shard->active() ||
-      control::Contains(shard->members(), server_)) {
-    return After(kLookAgainNs, [this] { OverwriteOnceExcluded(); });
-  }
+  return shard != nullptr && !control::Contains(shard->members(), server_);
+}
+
+void PausedHosts::Put(int64_t timeout_ns, std::function<void()> then) {
   const std::string name = absl::StrCat("aimed", workload_->Stamp());
   const std::string value = MakeValue(name, 0);
   workload_->Submit(writer_,
                     {.type = client::OperationType::kPut,
                      .key = key_,
                      .value = value,
-                     .timeout_ns = left_ns},
+                     .timeout_ns = timeout_ns},
                     name, /*final_read=*/false,
-                    [this, read_again](size_t) { After(0, read_again); });
+                    [this, then = std::move(then)](size_t) { After(0, then); });
+}
+
+void PausedHosts::OverwriteOnceExcluded() {
+  const auto read_again = [this] {
+    if (stall_ == Stall::kInCallback) {
+      // The callback begins a get, in a step that began before the stall.
+      Get();
+      workload_->client(reader_).clock().ReadEarlier(stalled_at_ns_);
+    }
+    Continue();
+    After(kBusyReadPauseNs, [this] { Read(kBusyReads, [this] { End(); }); });
+  };
+  const int64_t left_ns = until_ns_ - cluster_->world().now_ns();
+  if (left_ns <= 0) return read_again();
+  if (!IsExcluded() || !EntryOfKey(cluster_, key_)->active())
+    return After(kLookAgainNs, [this] { OverwriteOnceExcluded(); });
+  Put(left_ns, read_again);
+}
+
+// The other members renew the reader's voucher until they end the epoch.
+void PausedHosts::ReadUntilExcluded(int looks) {
+  if (cluster_->world().now_ns() >= until_ns_) return End();
+  if (!IsExcluded()) {
+    if (looks % 8 == 0) Get();
+    return After(kMillisecond, [this, looks] { ReadUntilExcluded(looks + 1); });
+  }
+  cluster_->world().Trace("fault: the coordinator's clock jumps");
+  cluster_->coordinator().clock().Jump(kBeyondVoucherNs);
+  // Its first request makes the coordinator read its clock.
+  writer_ = workload_->AddIdleClient(/*host=*/0);
+  OverwriteOnceActive();
+  Read(kBusyReads, [this] { End(); });
+}
+
+// The writer learns of the new epoch at once, while the voucher lasts.
+void PausedHosts::OverwriteOnceActive() {
+  if (server_ == 0) return;
+  if (!IsExcluded() || !EntryOfKey(cluster_, key_)->active())
+    return After(kMillisecond, [this] { OverwriteOnceActive(); });
+  workload_->client(writer_).core()->OnWatchedMap(
+      *cluster_->coordinator().map());
+  Put(kSecond, [] {});
+}
+
+void PausedHosts::End() {
+  SetLinks(/*are_cut=*/false);
+  server_ = 0;
+  if (++faults_ < kMaxPausedHosts) After(kLookAgainNs, [this] { Aim(); });
 }
 
 void PausedHosts::Continue() {
@@ -135,6 +203,7 @@ void PausedHosts::SetLinks(bool are_cut) {
   };
   set(workload_->client(reader_).node(), kCoordinatorNode);
   set(server_, kCoordinatorNode);
+  if (host_ == Host::kNone) return;
   for (uint32_t other = 1; other <= cluster_->server_count(); ++other) {
     if (other != server_) set(server_, other);
   }

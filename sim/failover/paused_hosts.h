@@ -1,6 +1,7 @@
 // A fault that is aimed at a busy reader: the server at which it reads is
 // excluded while the clock of one machine stands still. Once the key has a new
-// value, all continue, and the reader reaches only that server.
+// value, all continue, and the reader reaches only that server. Or nobody
+// pauses, and the coordinator's clock jumps at the exclusion.
 //
 // Thread-safety: none. Ownership: cluster and workload outlive it.
 #ifndef WHALE_SIM_FAILOVER_PAUSED_HOSTS_H_
@@ -27,14 +28,24 @@ class PausedHosts {
   void Stop();
 
  private:
-  enum class Host : uint8_t { kOfServer, kOfReader, kOfBoth };
+  enum class Host : uint8_t { kOfServer, kOfReader, kOfBoth, kNone };
+  // Where the reader's process stalls, with a clock that runs, while the
+  // server's machine is paused.
+  enum class Stall : uint8_t { kNone, kBeforeVoucher, kInCallback };
 
   void After(int64_t delay_ns, std::function<void()> action);
   void Aim();
   // Gets the key so many times in quick succession.
   void Read(int count, const std::function<void()>& then);
+  void Get();
+  void StallBeforeVoucher();
   void Pause();
+  bool IsExcluded() const;
+  void Put(int64_t timeout_ns, std::function<void()> then);
   void OverwriteOnceExcluded();
+  void ReadUntilExcluded(int looks);
+  void OverwriteOnceActive();
+  void End();
   void Continue();
   void SetLinks(bool are_cut);
 
@@ -47,6 +58,8 @@ class PausedHosts {
 
   // Of the fault that is under way.
   Host host_ = Host::kOfServer;
+  Stall stall_ = Stall::kNone;
+  int64_t stalled_at_ns_ = 0;  // by the reader's clock
   std::string key_;
   uint32_t server_ = 0;
   size_t reader_ = 0;
