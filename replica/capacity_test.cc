@@ -171,11 +171,35 @@ TEST(CapacityTest, PoolThatIsFullerThanItsWorstPackingTakesOverwrites) {
   while (pool.live_bytes() < 35 * kSegmentBytes * kMostForPuts / 1000) {
     ASSERT_TRUE(pool.Put(pool.sizes().size(), kBytes));
   }
-  ASSERT_GT(pool.fullness(), 1200U);
   Prng prng(1);
   for (int i = 0; i < 1000; ++i) {
+    ASSERT_GE(pool.fullness(), 950U);
     ASSERT_TRUE(pool.Put(prng.Below(pool.sizes().size()), kBytes)) << i;
   }
+}
+
+// Like values of 2,000,000 bytes in a default pool. Above 1000, the coordinator
+// would not let a replica join, and from 960 on, 0.20.0 refuses overwrites.
+TEST(CapacityTest, GapsThatOnlyCouldOccurDoNotMakeAPoolTooSmall) {
+  constexpr size_t kBytes = 7800;
+  Pool pool(40);
+  for (size_t key = 0; key < 35 * 4 * 9 / 10; ++key) {
+    ASSERT_TRUE(pool.Put(key, kBytes));
+  }
+  Prng prng(1);
+  for (int i = 0; i < 300; ++i) {
+    ASSERT_TRUE(pool.Put(prng.Below(pool.sizes().size()), kBytes)) << i;
+    ASSERT_NEAR(pool.fullness(), 954, 5);
+  }
+  EXPECT_NEAR(pool.FullnessOfCopy(), 954, 5);
+}
+
+TEST(CapacityTest, CopyWithMoreLargestValuesThanSlotsForDataIsOverfull) {
+  Pool pool(16);
+  for (size_t key = 0; key < 11; ++key) ASSERT_TRUE(pool.Put(key, kMaxBytes));
+  EXPECT_NEAR(pool.FullnessOfCopy(), 990, 10);
+  ASSERT_TRUE(pool.Put(11, kMaxBytes));
+  EXPECT_NEAR(pool.FullnessOfCopy(), 1080, 15);
 }
 
 // Each slot is half empty, and emptying it would win nothing.
