@@ -45,7 +45,7 @@ TEST(Status, FullPoolsGetOneWarningThatStopsNoNeededServer) {
   cluster.Settle();
   EXPECT_THAT(cluster.Status().warnings(),
               ElementsAre(AllOf(StartsWith("shard 2 fills 90 %"),
-                                HasSubstr("also above 80 %: shards 0, 1. "),
+                                HasSubstr("also nearly full: shards 0, 1. "),
                                 Not(HasSubstr("evict")))));
   cluster.Kill(1);
   cluster.Rounds(20);
