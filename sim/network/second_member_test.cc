@@ -92,6 +92,21 @@ TEST_F(LostValueTest, EmptyDirectoryGivesAnAbsentPoolUp) {
   ExpectOnlyLargeIsMissing();
 }
 
+// This time the survivor has a missing record in the value's place.
+TEST_F(LostValueTest, OtherKeysAreServedIfThatHappensAgain) {
+  ASSERT_NO_FATAL_FAILURE(StartWithValueAtTwo());
+  for (int round = 0; round < 2; ++round) {
+    if (round > 0) {
+      Kill(1);
+      Kill(2);
+    }
+    RestartEmpty(1);
+    RestartEmpty(2);
+    ASSERT_NO_FATAL_FAILURE(ExpectOnlyLargeIsMissing());
+    ASSERT_TRUE(Shard().lacks_values());
+  }
+}
+
 TEST_F(SecondMemberTest, PrimaryOrBackupIsTheSource) {
   for (const uint32_t lost : {1, 2}) {
     for (const bool was_cleaned : {false, true}) {
