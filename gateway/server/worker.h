@@ -117,7 +117,8 @@ class Worker {
   void CutOffBacklogs();
   // Lets the next connection read that waits for memory.
   void GrantInput();
-  void CutOffIfStopped(Connection* connection, int64_t now_ns);
+  // Makes clients that have stopped in the middle of a request give way.
+  void CutOffStopped(int64_t now_ns);
   // Reads what waits behind slow commands.
   void HelpSlowPipelines(int64_t now_ns);
   size_t MaxAheadBytesOf(const Connection& connection, int64_t now_ns) const;

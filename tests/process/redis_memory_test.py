@@ -63,11 +63,16 @@ class MemoryTest(TestCase):
     def test_writers_that_have_stopped_give_way(self):
         self.start("2MiB")
         idle, in_command, in_multi = self.connect(), self.connect(), self.connect()
+        # This one pauses for as long, but holds too little to be in the way.
+        pausing = self.connect()
+        queued = self.ask(pausing, b"MULTI\r\n" + command(b"SET", b"key", bytes(50_000)), 2)
+        self.assertEqual(queued, b"+OK\r\n+QUEUED\r\n")
         in_command[0].sendall(command(b"SET", b"key", VALUE)[:20_000])
         queued = self.ask(in_multi, b"MULTI\r\n" + command(b"SET", b"key", VALUE) * 3, 4)
         self.assertEqual(queued, b"+OK\r\n" + b"+QUEUED\r\n" * 3)
         self.expect_at_once(4, command(b"SET", b"key", VALUE), b"+OK\r\n")
         self.assertIn("has stopped in the middle", self.cluster.log(f"gateway-{GATEWAY}"))
+        self.assertEqual(self.ask(pausing, b"EXEC\r\n", 2), b"*1\r\n+OK\r\n")
         self.assertEqual(self.ask(idle, b"PING\r\n"), b"+PONG\r\n")
 
 
