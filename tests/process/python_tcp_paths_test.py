@@ -27,6 +27,8 @@ aio = importlib.import_module("whale.aio")
 VALUE = bytes(range(256)) * 160  # 40 KiB
 CLIENTS = sample_or_full(48, 1000)
 FIRST_GETS = 64
+# A client has 256 credits, and its own requests for vouchers and tickets may hold a few.
+SILENT_GETS = 250
 # The formula of docs/deploy.md, without the pool and without scans.
 MAX_HEAP_MIB = 64 + 192
 
@@ -111,7 +113,7 @@ class TcpPathsTest(unittest.TestCase):
         # singly only after it has read the reply to that.
         for client in clients:
             await asyncio.gather(*(client.get("key") for _ in range(FIRST_GETS)))
-        gets = [client.get("key") for client in clients for _ in range(256)]
+        gets = [client.get("key") for client in clients for _ in range(SILENT_GETS)]
         await asyncio.sleep(0)  # sends them; the caller does not run this loop again
         return clients, gets
 
