@@ -118,7 +118,8 @@ class Lab:
         try:
             for number in range(self.size(turns, 1)):
                 for name in list(contenders)[::-1 if number % 2 else 1]:
-                    self._let_run(name)
+                    # A store that takes turns with several loads has a tuple as each name.
+                    self._let_run(name, *(name if isinstance(name, tuple) else ()))
                     results[name].append(contenders[name]())
         finally:
             self._let_run(*self._confined)

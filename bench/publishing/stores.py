@@ -139,6 +139,8 @@ def valkey(lab: Lab, conditions: Conditions, has_threads: bool = False) -> Store
     servers = lab.enter(Valkey(
         directory, lab.ports(), "--tls-ciphersuites", "TLS_AES_128_GCM_SHA256",
         "--appendonly", "yes" if conditions.on_disk else "no", "--appendfsync", "always",
+        # By default, a burst of large values makes it disconnect its replicas.
+        "--client-output-buffer-limit", "replica", 0, 0, 0,
         "--auto-aof-rewrite-percentage", 0, replicas=conditions.replicas - 1, program=program,
         access=access, network=network, primary_flags=("--io-threads", threads),
         environment={"LD_PRELOAD": no_delay}, disks=disks))
