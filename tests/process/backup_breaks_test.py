@@ -27,12 +27,14 @@ class BreaksTest(TestCase):
         self.backups = self.directory / "backups"
         self.clusters = 0
 
-    def start(self, *flags, servers=(1,), lease=None):
+    def start(self, *flags, servers=(1,), lease=None, splits=False):
         """Each server has the only replica of one shard."""
         self.clusters += 1
         cluster = self.new_cluster(f"cluster-{self.clusters}", PORT + 16 * self.clusters,
                                    len(servers))
         cluster.lease = lease or cluster.lease
+        if splits:
+            cluster.server_flags = ["--shards", "1", "--pool-bytes", "200MiB"]
         cluster.coordinator_flags += ["--replicas", "1", *map(str, flags)]
         cluster.start(COORDINATOR, 1)
         self.await_shards(cluster)
@@ -78,10 +80,10 @@ class BreaksTest(TestCase):
         refusal = cluster.tool("restore", self.backups, "--overwrite", code=2).stderr.decode()
         return [shlex.split(line)[1:] for line in re.findall(r"^ +whale restore .*", refusal, re.M)]
 
-    def roll_back(self, has_write, *flags):
+    def roll_back(self, has_write, *flags, splits=False):
         """The pool and the store go back to a snapshot. The log then grows past the backup, with
         no key to show for it. Returns the result of the next backup."""
-        cluster = self.start(lease=SHORT_LEASE)
+        cluster = self.start(lease=SHORT_LEASE, splits=splits)
         self.fill(cluster)
         cluster.kill(COORDINATOR, 1)
         snapshot = self.directory / "snapshot"
@@ -99,11 +101,18 @@ class BreaksTest(TestCase):
         cluster.start(COORDINATOR, 1)
         cluster.tool("put", "filler", "x" * 10_000)
         cluster.tool("delete", "filler")
+        if splits:
+            cluster.tool("admin", "split", "--shards", 2, "--end-atomicity", "--wait")
         self.assertEqual(self.keys(cluster), sorted(KEYS))
         return cluster.tool("backup", self.backups, *flags, code=None)
 
     def test_cut_that_the_cluster_has_not_noticed_opens_a_break(self):
         done = self.roll_back(True)
+        self.assertIn(b"shard 0 does not continue backup 1", done.stderr)
+        self.assertEqual(done.returncode, 2)
+
+    def test_split_hides_no_such_cut(self):
+        done = self.roll_back(True, splits=True)
         self.assertIn(b"shard 0 does not continue backup 1", done.stderr)
         self.assertEqual(done.returncode, 2)
 
@@ -114,6 +123,17 @@ class BreaksTest(TestCase):
     def test_cut_without_a_write_is_no_break(self):
         done = self.roll_back(False)
         self.assertEqual((done.returncode, done.stderr), (0, b""))
+
+    def test_restarts_and_a_split_are_no_break(self):
+        cluster = self.start(lease=SHORT_LEASE, splits=True)
+        for step in "first", "restart", "split", "restart":
+            if step == "split":
+                cluster.tool("admin", "split", "--shards", 2, "--end-atomicity", "--wait")
+            elif step == "restart":
+                cluster.kill(COORDINATOR, 1)
+                cluster.start(COORDINATOR, 1)
+            self.fill(cluster)
+            self.assertEqual(cluster.tool("backup", self.backups).stderr, b"")
 
     def test_declared_loss_keeps_the_last_backup_until_it_is_restored(self):
         self.backups = self.directory / "it's here"
