@@ -289,19 +289,24 @@ absl::StatusOr<SalvagedShard> SalvageShard(
     salvaged.has_corruption |= copy.view.damaged_places() > 0;
   }
   const ShardCounts counts = NewestCounts(pools);
+  const bool all_have_left =
+      std::ranges::all_of(copies, [](const PoolCopy& copy) {
+        return copy.view.state.ended_epoch > copy.view.state.epoch;
+      });
   for (const PoolCopy& copy : copies) {
     copy.newest->ForEach([&](const RecordHeader& record) {
       const uint64_t hash = logstore::KeyHashOf(record);
       if (!IsNewestOfAll(copies, copy, hash, record)) return;
       missing.OnKeyed(hash, record);
+      const bool has_moved = !copy.pool->Keeps(counts, shard, record);
       const bool is_absent =
-          !copy.pool->Keeps(counts, shard, record) ||
-          logstore::IsTombstone(record) ||
+          (has_moved && !all_have_left) || logstore::IsTombstone(record) ||
           logstore::HasExpired(record, time_ms) ||
           missing.Hiding(hash, record.key_bytes, logstore::VersionOf(record)) !=
               nullptr ||
           WasDeleted(copies, hash, record, &salvaged);
-      if (!is_absent) salvaged.records.push_back(&record);
+      if (is_absent) return;
+      (has_moved ? salvaged.moved : salvaged.records).push_back(&record);
     });
   }
   missing.Expire(time_ms);

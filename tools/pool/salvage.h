@@ -25,6 +25,9 @@ namespace whale::tools {
 struct SalvagedShard {
   // The newest record of each key that exists, in no useful order.
   std::vector<const logstore::RecordHeader*> records;
+  // Likewise for the keys that splits have moved to other shards. Empty unless
+  // all these logs have left the shard, and so may be from before a split.
+  std::vector<const logstore::RecordHeader*> moved;
   // Committed values that no replica ever got, and that still count.
   size_t missing_values = 0;
   // Places of the log that no pool has intact, as text. Their keys are unknown:
