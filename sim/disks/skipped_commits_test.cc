@@ -1,5 +1,5 @@
-// `--syncs majority`: a server returns with a committed write that a corrupt
-// last sync has cost the shard (protocol, section 8, "Kept logs").
+// `--syncs majority`: a server returns with a committed write that the shard
+// has continued without (protocol, section 8, "Kept logs").
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -7,6 +7,7 @@
 
 #include "common/units.h"
 #include "control/core/state/loss_mark.h"
+#include "control/core/state/policy.h"
 #include "sim/disks/disk_fixture.h"
 #include "sim/pool_faults.h"
 
@@ -15,7 +16,7 @@ namespace {
 
 using ::testing::HasSubstr;
 
-class SkippedCommitsTest : public DiskTest {
+class LaggingDiskTest : public DiskTest {
  protected:
   void SetUp() override {
     ClusterSetup setup = OnDisks();
@@ -27,21 +28,6 @@ class SkippedCommitsTest : public DiskTest {
     Run(10 * kMillisecond);
     Stall(3);
     lost_version_ = Do(OperationType::kPut, "lost", "only at 1").version;
-    SimMemory& memory = *cluster_->server(1).memory();
-    std::vector<std::byte> corrupt(memory.base(),
-                                   memory.base() + memory.length_bytes());
-    const StoredRecord last =
-        RecordsOfRun(cluster_->server(1), ShardId(0)).back();
-    corrupt[last.offset + last.checked_bytes - 1] ^= std::byte{1};
-    // With the next sync, the primary's disk learns of that commit.
-    Stall(2);
-    EXPECT_FALSE(Put("later", "reaches only one disk").ok());
-    CutPower();
-    memory.Replace(corrupt);
-    PowerOn({2, 3});
-    ASSERT_GT(Do(OperationType::kPut, "new", "write").version, lost_version_);
-    ASSERT_EQ(LossMark(), 0U);
-    PowerOn({1});
   }
   // The cluster's checkers know only one history.
   void TearDown() override {}
@@ -82,6 +68,49 @@ class SkippedCommitsTest : public DiskTest {
 
   uint64_t lost_version_ = 0;
 };
+
+// The write is corrupt in the last sync of server 2.
+class SkippedCommitsTest : public LaggingDiskTest {
+ protected:
+  void SetUp() override {
+    LaggingDiskTest::SetUp();
+    SimMemory& memory = *cluster_->server(1).memory();
+    std::vector<std::byte> corrupt(memory.base(),
+                                   memory.base() + memory.length_bytes());
+    const StoredRecord last =
+        RecordsOfRun(cluster_->server(1), ShardId(0)).back();
+    corrupt[last.offset + last.checked_bytes - 1] ^= std::byte{1};
+    // With the next sync, the primary's disk learns of that commit.
+    Stall(2);
+    EXPECT_FALSE(Put("later", "reaches only one disk").ok());
+    CutPower();
+    memory.Replace(corrupt);
+    PowerOn({2, 3});
+    ASSERT_GT(Do(OperationType::kPut, "new", "write").version, lost_version_);
+    ASSERT_EQ(LossMark(), 0U);
+    PowerOn({1});
+  }
+};
+
+TEST_F(LaggingDiskTest, ConsentToALossOverwritesNoPoolThatHasTheWrite) {
+  ASSERT_TRUE(Put("later", "passes the lagging disk too").ok());
+  CutPower();
+  PowerOn({3});
+  proto::SetPolicyRequest consent;
+  consent.add_fields("min_replicas");
+  consent.mutable_policy()->set_min_replicas(1);
+  ASSERT_TRUE(cluster_->coordinator().Ask([&](proto::StoredState* state) {
+    return control::PlanPolicy(consent, state);
+  }));
+  PowerOn({});
+  ASSERT_TRUE(absl::IsNotFound(Get("later").status()));
+  PowerOn({1, 2});
+  EXPECT_EQ(Shard().kept_logs_size(), 2);
+  for (const uint32_t id : {1, 2}) {
+    EXPECT_LT(ReportOf(id).epoch(), Shard().epoch());
+    EXPECT_GT(ReportOf(id).announced(), lost_version_);
+  }
+}
 
 TEST_F(SkippedCommitsTest, ShardServesAndNamesTheLossOnce) {
   ExpectServesBesideKeptPool();

@@ -94,7 +94,42 @@ TEST_F(BranchesTest, RejectedBranchStopsNothingEvenWithoutTheStore) {
   cluster_->store().PutBack(std::nullopt);
   StartAndWait({1, 2, 3, 4});
   ASSERT_TRUE(Admin("recover"));
+  StartAndWait({});
+  EXPECT_EQ(Get("key").value_or("absent"), "forked");
+  // Only the store knew that the operator had discarded the other branch.
+  EXPECT_THAT(Warnings(), HasSubstr("server 2 may have writes"));
+  ASSERT_TRUE(Admin("choose-branch 0 1"));
   ExpectEverywhere("forked");
+}
+
+TEST_F(BranchesTest, TrustInAnOldStoreOverwritesNoNewerPool) {
+  StartOn({{1, 2, 3}});
+  RefillAndRestore(/*is_marked=*/true);
+  StartAndWait({1, 3});
+  ASSERT_TRUE(Admin("trust-store 0"));
+  StartAndWait({});
+  ASSERT_TRUE(Put("key", "forked").ok());
+  StartAndWait({2, 4});
+  ExpectStopped();
+  ASSERT_TRUE(Admin("choose-branch 0 4"));
+  ExpectEverywhere("second");
+}
+
+TEST_F(BranchesTest, ConsentToAnOldPoolOverwritesNoNewerOne) {
+  StartOn({{1, 2, 3}});
+  CopyPool(3);
+  ASSERT_TRUE(Put("key", "second").ok());
+  Run(2 * kSecond);
+  KillAll();
+  PutPoolBack(3);
+  StartAndWait({3});
+  ASSERT_TRUE(Admin("set-policy --min-replicas 1 --shards 0"));
+  StartAndWait({});
+  ASSERT_TRUE(Put("key", "forked").ok());
+  StartAndWait({1, 2});
+  ExpectStopped();
+  ASSERT_TRUE(Admin("choose-branch 0 1"));
+  ExpectEverywhere("second");
 }
 
 TEST_F(BranchesTest, RecoveryKeepsBothBranches) {

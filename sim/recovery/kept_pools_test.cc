@@ -48,6 +48,17 @@ class KeptPoolsTest : public RecoveryTest {
     ServerOf(2).LosePool();
     Recover({2, 3});
   }
+  void KeepPoolBesideASpareServer() {
+    LoseTwoHosts();
+    StartAndWait({1});
+    // The recovery has not heard of it.
+    cluster_->coordinator().Ask([](proto::StoredState* state) {
+      state->add_servers()->set_server_id(4);
+      return absl::StatusOr<std::string>("");
+    });
+    StartAndWait({4});
+    StartAndWait({});
+  }
   // Each adds an entry to the lineage.
   void RestartAll(const Servers& servers, size_t times) {
     for (size_t i = 0; i < times; ++i) {
@@ -103,12 +114,20 @@ TEST_F(KeptPoolsTest, PoolOutlastsAnAcceptedLossUntilItIsReleased) {
 
 TEST_F(KeptPoolsTest, LastWriteIsKeptAlthoughThePoolDoesNotKnowOfItsCommit) {
   Begin();
-  only_copy_ = Do(OperationType::kPut, "key", "everywhere").version;
-  Run(2 * kSecond);
   CopyPool(3);
-  only_copy_ = Do(OperationType::kPut, "key", "only copy").version;
+  // Server 2 loses all that reaches it after the record, as in a power loss.
+  const size_t records = RecordsOfRun(ServerOf(2), ShardId(0)).size();
+  client_->Submit(
+      {.type = OperationType::kPut, .key = "key", .value = "only copy"},
+      [this](const client::OperationResult& put) { only_copy_ = put.version; });
+  while (RecordsOfRun(ServerOf(2), ShardId(0)).size() == records) {
+    ASSERT_TRUE(world_->RunOne(world_->now_ns() + kSecond));
+  }
+  CopyPool(2);
+  Run(kSecond);
+  ASSERT_GT(only_copy_, 0U);
   KillAll();
-  PutPoolBack(3);
+  for (const uint32_t id : {2, 3}) PutPoolBack(id);
   ServerOf(1).LosePool();
   Recover({1, 3});
   StartAndWait({2});
@@ -117,21 +136,45 @@ TEST_F(KeptPoolsTest, LastWriteIsKeptAlthoughThePoolDoesNotKnowOfItsCommit) {
 }
 
 TEST_F(KeptPoolsTest, SpareServerBecomesTheThirdReplica) {
-  LoseTwoHosts();
-  StartAndWait({1});
-  // The recovery has not heard of it.
-  cluster_->coordinator().Ask([](proto::StoredState* state) {
-    state->add_servers()->set_server_id(4);
-    return absl::StatusOr<std::string>("");
-  });
-  StartAndWait({4});
-  StartAndWait({});
+  KeepPoolBesideASpareServer();
   EXPECT_THAT(Stored(0).members(), UnorderedElementsAre(2, 3, 4));
   ExpectKept(1);
+  EXPECT_FALSE(Admin("move-shard 0 4 1"));
 
   FollowTheAdvice();
   ExpectWhole("first");
   EXPECT_EQ(ReportOf(1).phase(), proto::SHARD_ABSENT);
+  EXPECT_TRUE(Admin("move-shard 0 4 1"));
+}
+
+TEST_F(KeptPoolsTest, DrainEndsOnlyAfterTheReleaseOfThePool) {
+  KeepPoolBesideASpareServer();
+  proto::CheckPlanRequest check;
+  check.mutable_drain()->set_server_id(1);
+  ASSERT_TRUE(cluster_->coordinator().Ask([&](proto::StoredState* state) {
+    return control::PlanDrain(check.drain(), state);
+  }));
+  StartAndWait({});
+  EXPECT_FALSE(cluster_->coordinator().IsDone(check));
+  FollowTheAdvice();
+  StartAndWait({});
+  EXPECT_TRUE(cluster_->coordinator().IsDone(check));
+}
+
+TEST_F(KeptPoolsTest, ServerLeavesOnlyAfterTheReleaseOfItsPool) {
+  KeepPoolBesideASpareServer();
+  proto::ServerRequest request;
+  request.set_server_id(1);
+  ASSERT_TRUE(cluster_->coordinator().Ask([&](proto::StoredState* state) {
+    return control::PlanRemoveServer(request, state);
+  }));
+  StartAndWait({});
+  ExpectKept(1);
+
+  Kill(1);
+  FollowTheAdvice();
+  ExpectWhole("first");
+  EXPECT_THAT(cluster_->store().state()->removed_servers(), ElementsAre(1));
 }
 
 TEST_F(KeptPoolsTest, KeptPoolIsNotRefilled) {
@@ -149,9 +192,12 @@ TEST_F(KeptPoolsTest, ReleaseCoversNoPoolThatReturnsLater) {
   Recover({3});
   StartAndWait({1});
   FollowTheAdvice();
+  StartAndWait({});
+  const uint64_t revision = cluster_->store().state()->plan_revision();
   StartAndWait({2});
   EXPECT_THAT(Stored(0).members(), UnorderedElementsAre(1, 3));
   ExpectKept(2);
+  EXPECT_GT(cluster_->store().state()->plan_revision(), revision);
 }
 
 TEST_F(KeptPoolsTest, StatusNamesThePoolWhileItsServerIsStopped) {

@@ -98,16 +98,24 @@ class BranchesTest(TestCase):
 
 
 class KeptPoolTest(TestCase):
-    def test_pool_that_returns_after_an_accepted_loss_is_saved_and_released(self):
+    ORDERS = [f"order{number}" for number in range(20)]
+
+    def set_orders(self, cluster, value):
+        cluster.tool("load", "-", "--format", "tsv",
+                     stdin="".join(f"{key}\t{value}\n" for key in self.ORDERS).encode())
+
+    def accept_a_loss(self, pool_bytes="72MiB"):
+        """Only the pool of server 1, which does not run, knows that the orders were paid."""
         cluster = self.new_cluster()
+        cluster.server_flags = ["--shards", "1", "--pool-bytes", pool_bytes]
         cluster.lease = SHORT_LEASE
         cluster.start()
         cluster.wait_until_served_by(*SERVERS)
-        cluster.tool("put", "order", "open")
+        self.set_orders(cluster, "open")
         # Without a process that remembers the lease, the recovery would wait for a minute.
         cluster.pause(3)
         cluster.wait_until_served_by(1, 2)
-        cluster.tool("put", "order", "paid")
+        self.set_orders(cluster, "paid")
         cluster.pause(COORDINATOR)
         cluster.kill(1, 2)
         cluster.kill(COORDINATOR)
@@ -118,21 +126,40 @@ class KeptPoolTest(TestCase):
         wait_for("the recovery", lambda: cluster.tool(
             "admin", "recover", "--confirm", "--accept-loss", code=None).returncode == 0)
         cluster.wait_until_served_by(2, 3)
+        return cluster
 
+    def test_pool_that_returns_after_an_accepted_loss_is_saved_and_released(self):
+        cluster = self.accept_a_loss()
         cluster.start(1)
         advice = wait_for("the advice", lambda: re.search(
             r"^degraded.*`whale (dump .*?) POOL FILE`.*`whale (admin choose-branch 0 \d)`",
             cluster.tool("status", code=None).stdout.decode(), re.S))
         cluster.stop(1)
-        self.assertIn(b"paid", run(WHALE, *advice[1].split(), cluster.pools()[0], "-").stdout)
+        dump = run(WHALE, *advice[1].split(), cluster.pools()[0], "-")
+        self.assertEqual(dump.stdout.count(b"paid"), len(self.ORDERS))
         cluster.start(1)
-        wait_for("the preview", lambda: b"Nothing was changed" in cluster.tool(
-            *advice[2].split(), code=None).stdout)
+        wait_for("the preview", lambda: re.search(
+            f"Nothing was changed.*may be stopped.*{advice[1]}",
+            cluster.tool(*advice[2].split(), code=None).stdout.decode()))
         self.assertIn(b"is kept", cluster.tool("status", code=None).stdout)
         cluster.tool(*advice[2].split(), "--confirm")
         cluster.wait_until_served_by(*SERVERS)
-        self.assertEqual(cluster.tool("get", "order", "--replica", 1).stdout.strip(), b"open")
+        self.assertEqual(cluster.tool("get", "order0", "--replica", 1).stdout.strip(), b"open")
         self.assertNotIn(b"is kept", cluster.tool("status").stdout)
+
+    def test_kept_pool_is_saved_whole_after_a_split(self):
+        cluster = self.accept_a_loss(pool_bytes="200MiB")
+        cluster.tool("admin", "add-server", 4)
+        cluster.start(4)
+        cluster.tool("admin", "drain", 1, "--wait")
+        cluster.tool("admin", "split", "--shards", 2, "--end-atomicity", "--wait")
+        cluster.start(1)
+        wait_for("the kept pool", lambda: b"is kept" in cluster.tool("status", code=None).stdout)
+        self.assertIn(b"is being drained", cluster.tool("admin", "drain", 1).stdout)
+        cluster.stop(1)
+        dump = run(WHALE, "dump", "--salvage", "--pool", cluster.pools()[0], "-")
+        self.assertIn(b"from before a split", dump.stderr)
+        self.assertEqual(dump.stdout.count(b"paid"), len(self.ORDERS))
 
     def test_pool_that_has_only_some_shards_can_be_saved(self):
         cluster = self.new_cluster(shards=2)

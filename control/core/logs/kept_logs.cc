@@ -5,6 +5,7 @@
 #include "common/check.h"
 #include "control/core/state/epochs.h"
 #include "control/core/state/loss_mark.h"
+#include "control/core/state/plan_revision.h"
 #include "control/core/view/facts.h"
 #include "logstore/history_message.h"
 #include "logstore/lineage_message.h"
@@ -233,6 +234,8 @@ void NoteKeptLogs(const proto::ServerReport& report, StateWriter* state) {
     if (auto kept = VerdictOn(server, log, shard)) {
       *state->Edit()->mutable_shards(number)->add_kept_logs() =
           *std::move(kept);
+      // A release that was decided before must not cover this log.
+      RaisePlanRevision(state->Edit());
     }
   }
 }

@@ -51,11 +51,10 @@ void Release(proto::KeptLog kept, proto::StoredShard* shard) {
 std::string KeptPoolsText(const ShardView& view) {
   const std::vector<proto::KeptLog> all = KeptLogsOf(view);
   if (all.empty()) return "";
-  std::string text = absl::StrCat(
-      "shard ", view.shard, ": ", WhatOnlyTheyHave(all),
-      ". Such a pool is kept, and is no replica of the shard. To save its "
-      "keys, stop its server if `whale status` says that it may be stopped, "
-      "run `whale dump --salvage --pool POOL FILE` there, and start it again");
+  std::string text =
+      absl::StrCat("shard ", view.shard, ": ", WhatOnlyTheyHave(all),
+                   ". Such a pool is kept, and is no replica of the shard. ",
+                   kHowToSaveAKeptPool);
   // Without a complete member, the kept pool may be the best one that is left.
   if (const auto members = CompleteMembers(view); !members.empty()) {
     absl::StrAppend(&text, ". `whale admin choose-branch ", view.shard, " ",

@@ -13,6 +13,11 @@
 
 namespace whale::control {
 
+inline constexpr char kHowToSaveAKeptPool[] =
+    "To save the keys of a kept pool, stop its server if `whale status` says "
+    "that it may be stopped, run `whale dump --salvage --pool POOL FILE` "
+    "there, and start it again";
+
 // For the status: the kept pools, and how to save and release them. Empty if
 // none is kept.
 std::string KeptPoolsText(const ShardView& view);
