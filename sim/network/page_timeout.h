@@ -8,10 +8,13 @@
 
 namespace whale::sim {
 
-// A scan gets large values in a second round trip. With confirmed reads, each
-// of its reads takes two; at 300 ms, that gives the default of the SDK, 5 s.
+// A scan gets large values in a second round trip. Each of its reads takes two
+// if it is confirmed, as are all reads whose voucher ends on a long link. At
+// 300 ms, that gives the default of the SDK, 5 s.
 inline int64_t PageTimeoutNs(Cluster& cluster) {
-  const int64_t round_trips = cluster.setup().confirms_reads ? 15 : 1;
+  const ClusterSetup& setup = cluster.setup();
+  const int64_t round_trips =
+      setup.confirms_reads || !setup.has_one_kernel ? 15 : 1;
   return 500 * kMillisecond +
          round_trips * cluster.network().links().MaxRoundTripNs();
 }
