@@ -13,6 +13,10 @@ constexpr int64_t kPauseNs = 10'000'000;
 // A learner has so long to use the slots of one released log.
 constexpr int64_t kFreeNextNs = 1'000'000'000;
 
+bool IsOverfull(const Replica& replica) {
+  return replica.state().space.fullness() > 1000;
+}
+
 // Such a child cannot go back, and nobody can delete its keys before it has
 // them all. So it gets the slots that it needs, whatever its share is.
 bool IsBeingHandedKeys(const logstore::Pool& pool, const Replica& replica) {
@@ -28,7 +32,7 @@ void TellWhetherSlotsAreNeeded(
       std::ranges::any_of(replicas, [&](const auto& replica) {
         return replica->IsOutOfRoom() ||
                (!replica->is_absent() && IsBeingHandedKeys(pool, *replica) &&
-                replica->IsOverfull());
+                IsOverfull(*replica));
       });
   for (const auto& replica : replicas) {
     replica->set_neighbor_needs_slots(are_needed);
@@ -120,8 +124,8 @@ void SlotShares::Turn(const std::vector<std::unique_ptr<Replica>>& replicas) {
     if (!replica->is_absent()) {
       surplus = int64_t{slots} - shares[replica->shard().value()];
       if (IsBeingHandedKeys(pool, *replica)) {
-        surplus = replica->IsOverfull() ? -int64_t{UINT32_MAX}
-                                        : std::min<int64_t>(surplus, 0);
+        surplus = IsOverfull(*replica) ? -int64_t{UINT32_MAX}
+                                       : std::min<int64_t>(surplus, 0);
       }
       if (surplus < least) {
         least = surplus;
