@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 from typing import Iterator
 
+from experiments import LOADS
 from publish import ROOT
 from publishing.lab import Lab
 from publishing.pages import Manual
@@ -44,7 +45,7 @@ def of_matrix(lab: Lab) -> Iterator[Row]:
 
 def of_authors(lab: Lab) -> Iterator[Row]:
     group, name = "size of puts", "4 KiB"
-    rate = authors.thousands(Simulator(lab), authors.LOADS[group][name], "whale")
+    rate = authors.thousands(Simulator(lab), LOADS[group][name], "whale")
     yield Row({"experiment": group, "load": name}, {"whale": Exact([rate], [0])})
 
 

@@ -153,8 +153,9 @@ TEST(CapacityTest, PromisedBytesFitWhateverThePoolHasHeldBefore) {
     while (pool.HasRoom(bytes)) {
       ASSERT_TRUE(pool.Put(pool.sizes().size(), bytes));
     }
-    EXPECT_NEAR(pool.live_bytes() + bytes / 2, promised,
-                bytes / 2 + promised / 100);
+    const uint64_t margin = promised / 100;
+    EXPECT_LE(pool.live_bytes(), promised + margin);
+    EXPECT_GE(pool.live_bytes() + bytes + margin, promised);
     for (size_t key = 0; key < pool.sizes().size(); ++key) {
       ASSERT_TRUE(pool.Delete(key));
     }

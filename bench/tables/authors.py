@@ -20,7 +20,7 @@ SEEDS = (1, 2, 3)
 
 def median(simulator: Simulator, load: Flags, method: str, figure: str) -> float:
     """Over the seeds."""
-    flags = {**SET_UP, **load, "method": method}
+    flags: Flags = {**SET_UP, **load, "method": method}
     if method != "whale":
         flags.pop("mirrors", None)  # so that one run serves all numbers of mirrors
     case = Case(simulated_operations(load), flags)

@@ -37,7 +37,8 @@ class TrialsTest(TestCase):
         output = self.shell(script, WHALE, self.directory / "data", *SMALL)
         self.assertIn("$ whale get greeting\nhello, whale", output)
         self.assertIn('$ whale put greeting "hello, whale"\n', output)
-        self.assertRegex(output, r"(?s)with 2 copies .* 1 record of metadata .*\n656\d\d bytes along")
+        self.assertRegex(output,
+                         r"(?s)with 2 copies .* 1 record of metadata .*\n656\d\d bytes along")
         self.assertIn("Server 3 is now the primary, and returns the same value.", output)
         self.assertNotRegex(output, r"another cluster|\(kept\)|Ctrl-C")
 
