@@ -156,9 +156,11 @@ TEST_F(KeptPoolsTest, DrainEndsOnlyAfterTheReleaseOfThePool) {
   }));
   StartAndWait({});
   EXPECT_FALSE(cluster_->coordinator().IsDone(check));
+  EXPECT_THAT(cluster_->coordinator().Status()->draining(), ElementsAre(1));
   FollowTheAdvice();
   StartAndWait({});
   EXPECT_TRUE(cluster_->coordinator().IsDone(check));
+  EXPECT_THAT(cluster_->coordinator().Status()->drained(), ElementsAre(1));
 }
 
 TEST_F(KeptPoolsTest, ServerLeavesOnlyAfterTheReleaseOfItsPool) {
