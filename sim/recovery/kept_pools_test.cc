@@ -135,6 +135,40 @@ TEST_F(KeptPoolsTest, LastWriteIsKeptAlthoughThePoolDoesNotKnowOfItsCommit) {
   ExpectKept(2);
 }
 
+TEST_F(KeptPoolsTest, RunningLearnerIsKeptIfItReturnsBeforeTheFirstCut) {
+  Begin();
+  Kill(1);
+  Run(3 * kSecond);
+  SetCopyRate(64 << 10);
+  Run(2 * kSecond);
+  CopyPool(3);
+  only_copy_ = Do(OperationType::kPut, "key", "only copy").version;
+  Write(50);
+  // Server 1 copies these writes. Without a coordinator, it does not join.
+  Restart(1);
+  Run(500 * kMillisecond);
+  cluster_->coordinator().Crash();
+  Run(5 * kSecond);
+  ASSERT_EQ(ReportOf(1).phase(), proto::SHARD_LEARNING);
+  ASSERT_GT(ReportOf(1).committed(), only_copy_);
+
+  ServerOf(1).PauseUntil(world_->now_ns() + 5100 * kMillisecond);
+  Kill(2);
+  Kill(3);
+  ServerOf(2).LosePool();
+  PutPoolBack(3);
+  cluster_->store().PutBack(std::nullopt);
+  StartAndWait({2, 3});
+  const auto wait_us = static_cast<int64_t>(
+      cluster_->coordinator().Recover({}).value().wait_us());
+  ServerOf(1).PauseUntil(world_->now_ns() + (wait_us + 1) * kMicrosecond);
+  ASSERT_TRUE(Admin("recover")) << Warnings();
+  StartAndWait({});
+  StartAndWait({});
+  EXPECT_EQ(Get("key", 3).value_or("absent"), "first");
+  ExpectKept(1);
+}
+
 TEST_F(KeptPoolsTest, SpareServerBecomesTheThirdReplica) {
   KeepPoolBesideASpareServer();
   EXPECT_THAT(Stored(0).members(), UnorderedElementsAre(2, 3, 4));

@@ -86,7 +86,8 @@ bool IsNeverKept(const proto::ShardReport& log,
 // Returns the LSN from which on the log may have acknowledged writes that the
 // shard does not have; 0: from its beginning. Returns nothing if it has none.
 std::optional<Lsn> OwnWritesFrom(const proto::ShardReport& log,
-                                 const proto::StoredShard& shard) {
+                                 const proto::StoredShard& shard,
+                                 bool is_ahead) {
   if (IsNeverKept(log, shard)) return std::nullopt;
   const logstore::LogTip tip = logstore::TipOf(log);
   // A cut beside a running survivor has no entry in the lineage, but it removes
@@ -96,7 +97,7 @@ std::optional<Lsn> OwnWritesFrom(const proto::ShardReport& log,
                logstore::HistoryFrom(shard.history()).EndOfLogIn(tip.epoch));
   Lsn from = tip.committed > common ? common : kMaxLsn;
   // A refill copies the survivor's log, which may reach into the named range.
-  if (log.phase() != proto::SHARD_LEARNING) {
+  if (log.phase() != proto::SHARD_LEARNING || is_ahead) {
     for (const proto::LostWrites& loss : shard.lost()) {
       if (ReachesInto(loss, log, shard)) {
         from = std::min(from, Lsn(loss.begin()));
@@ -108,8 +109,9 @@ std::optional<Lsn> OwnWritesFrom(const proto::ShardReport& log,
 
 std::optional<proto::KeptLog> VerdictOn(uint32_t server,
                                         const proto::ShardReport& log,
-                                        const proto::StoredShard& shard) {
-  const std::optional<Lsn> from = OwnWritesFrom(log, shard);
+                                        const proto::StoredShard& shard,
+                                        bool is_ahead = false) {
+  const std::optional<Lsn> from = OwnWritesFrom(log, shard, is_ahead);
   if (!from) return std::nullopt;
   proto::KeptLog kept;
   kept.set_server_id(server);
@@ -118,6 +120,25 @@ std::optional<proto::KeptLog> VerdictOn(uint32_t server,
   kept.set_is_skipped(HasOnlySkippedCommits(server, log, shard));
   kept.set_end(kept.is_skipped() ? shard.unused_from() : log.announced());
   return kept;
+}
+
+// After a recovery, only the first cut shows how much the shard has.
+bool AwaitsCutAfterLoss(const proto::StoredShard& shard) {
+  return logstore::IsRejected(Epoch(shard.epoch()), shard);
+}
+
+// Returns true if the first cut after a loss is due, and the log has commits
+// that no refill can have brought, because all members' logs end before them.
+bool IsAheadOfSurvivors(const proto::ShardReport& log, const ShardView& view) {
+  if (!AwaitsCutAfterLoss(view.stored())) return false;
+  uint64_t end = 0;
+  for (const uint32_t member : view.stored().members()) {
+    const proto::ShardReport* own = view.ReportOf(member);
+    if (own == nullptr || own->epoch() == 0) continue;
+    if (own->phase() == proto::SHARD_ACTIVE) return false;  // it still grows
+    end = std::max({end, own->announced(), own->committed()});
+  }
+  return end != 0 && log.committed() > end;
 }
 
 std::optional<proto::KeptLog> VerdictOn(uint32_t server,
@@ -137,12 +158,7 @@ std::optional<proto::KeptLog> VerdictOn(uint32_t server,
       (log == nullptr || log->epoch() == stored->epoch())) {
     return *stored;
   }
-  return VerdictOn(server, *log, view.stored());
-}
-
-// After a recovery, only the first cut shows how much the shard has.
-bool AwaitsCutAfterLoss(const proto::StoredShard& shard) {
-  return logstore::IsRejected(Epoch(shard.epoch()), shard);
+  return VerdictOn(server, *log, view.stored(), IsAheadOfSurvivors(*log, view));
 }
 
 void ForgetGoneLogs(const proto::ServerReport& report, StateWriter* state) {
