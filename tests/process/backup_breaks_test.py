@@ -80,7 +80,7 @@ class BreaksTest(TestCase):
         refusal = cluster.tool("restore", self.backups, "--overwrite", code=2).stderr.decode()
         return [shlex.split(line)[1:] for line in re.findall(r"^ +whale restore .*", refusal, re.M)]
 
-    def roll_back(self, has_write, *flags, splits=False):
+    def roll_back(self, has_write, *flags, splits=False, deletes=False):
         """The pool and the store go back to a snapshot. The log then grows past the backup, with
         no key to show for it. Returns the result of the next backup."""
         cluster = self.start(lease=SHORT_LEASE, splits=splits)
@@ -89,7 +89,10 @@ class BreaksTest(TestCase):
         snapshot = self.directory / "snapshot"
         run("cp", "-a", cluster.directory, snapshot)
         cluster.start(COORDINATOR, 1)
-        if has_write:
+        if deletes:
+            for key in KEYS:
+                cluster.tool("delete", key)
+        elif has_write:
             cluster.tool("put", "only-in-the-backup", "value")
         else:
             cluster.tool("delete", "absent", code=None)  # opens a session
@@ -99,7 +102,7 @@ class BreaksTest(TestCase):
             cluster.wipe(member)
             (snapshot / name).rename(cluster.directory / name)
         cluster.start(COORDINATOR, 1)
-        cluster.tool("put", "filler", "x" * 10_000)
+        cluster.tool("put", "filler", "x" * 20_000)
         cluster.tool("delete", "filler")
         if splits:
             cluster.tool("admin", "split", "--shards", 2, "--end-atomicity", "--wait")
@@ -115,6 +118,16 @@ class BreaksTest(TestCase):
         done = self.roll_back(True, splits=True)
         self.assertIn(b"shard 0 does not continue backup 1", done.stderr)
         self.assertEqual(done.returncode, 2)
+
+    def test_split_hides_no_lost_delete(self):
+        done = self.roll_back(True, splits=True, deletes=True)
+        self.assertIn(b"shard 0 does not continue backup 1", done.stderr)
+        self.assertIn(b"shard 1 does not continue backup 1", done.stderr)
+        self.assertEqual(done.returncode, 2)
+
+    def test_cut_without_a_write_is_no_break_after_a_split(self):
+        done = self.roll_back(False, splits=True)
+        self.assertEqual((done.returncode, done.stderr), (0, b""))
 
     def test_such_a_cut_keeps_the_old_series(self):
         self.assertEqual(self.roll_back(True, *NEW_SERIES).returncode, 2)
