@@ -111,7 +111,16 @@ class KeptPoolTest(TestCase):
         cluster.lease = SHORT_LEASE
         cluster.start()
         cluster.wait_until_served_by(*SERVERS)
-        self.set_orders(cluster, "open")
+                self.set_orders(cluster, "open")
+
+        # Once it is excluded, server 3 keeps only what it knows to be committed.
+        def all_know_of_the_orders():
+            replicas = cluster.status()["shards"][0]["replicas"]
+            end = max(replica["announced"] for replica in replicas)
+            return all(replica["keys"] == len(self.ORDERS) and replica["committed"] == end
+                       for replica in replicas)
+        wait_for("the commit", all_know_of_the_orders)
+
         # Without a process that remembers the lease, the recovery would wait for a minute.
         cluster.pause(3)
         cluster.wait_until_served_by(1, 2)

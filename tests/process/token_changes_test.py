@@ -77,6 +77,11 @@ class TokenChangesTest(TestCase):
                 sums.append(rotated.increment("sum"))
                 seen.append(int(watch.next(DEADLINE_SECONDS).value))
 
+                # The log has one line for all changes of a second.
+        def await_reloads(times):
+            wait_for("the new list",
+                     lambda: self.cluster.log(COORDINATOR).count("tokens reloaded") >= times)
+
         def count_on():
             before = len(seen)
             wait_for("further increments", lambda: len(seen) > before + 10)
@@ -86,13 +91,15 @@ class TokenChangesTest(TestCase):
         self.addCleanup(done.set)
 
         self.list_tokens(new="read-write")
-        self.connect("new")
+                self.connect("new")
+        await_reloads(1)
         count_on()
+
         self.write("application", token("new"))
         revoked.put("key", "revoked")
         self.list_tokens(old=None)
-        wait_for("the new list",
-                 lambda: self.cluster.log(COORDINATOR).count("tokens reloaded") == 2)
+                await_reloads(2)
+
         self.cluster.kill(COORDINATOR)
         self.cluster.start(COORDINATOR)
         self.await_refusal(revoked)
