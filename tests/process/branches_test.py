@@ -111,7 +111,7 @@ class KeptPoolTest(TestCase):
         cluster.lease = SHORT_LEASE
         cluster.start()
         cluster.wait_until_served_by(*SERVERS)
-                self.set_orders(cluster, "open")
+        self.set_orders(cluster, "open")
 
         # Once it is excluded, server 3 keeps only what it knows to be committed.
         def all_know_of_the_orders():

@@ -77,7 +77,7 @@ class TokenChangesTest(TestCase):
                 sums.append(rotated.increment("sum"))
                 seen.append(int(watch.next(DEADLINE_SECONDS).value))
 
-                # The log has one line for all changes of a second.
+        # The log has one line for all changes of a second.
         def await_reloads(times):
             wait_for("the new list",
                      lambda: self.cluster.log(COORDINATOR).count("tokens reloaded") >= times)
@@ -91,14 +91,14 @@ class TokenChangesTest(TestCase):
         self.addCleanup(done.set)
 
         self.list_tokens(new="read-write")
-                self.connect("new")
+        self.connect("new")
         await_reloads(1)
         count_on()
 
         self.write("application", token("new"))
         revoked.put("key", "revoked")
         self.list_tokens(old=None)
-                await_reloads(2)
+        await_reloads(2)
 
         self.cluster.kill(COORDINATOR)
         self.cluster.start(COORDINATOR)
