@@ -3,7 +3,7 @@
 // configuration.
 //
 // The cluster has one version, which an operator raises
-// (docs/internals/protocol.md, section 17). It decides in which format
+// (docs/internals/reconfiguration.md, section 17). It decides in which format
 // something is written; the program's release never does. So servers of two
 // releases work together.
 //

@@ -1,5 +1,5 @@
 // Checks the stored records of a shard while the server runs, a piece at a time
-// (docs/internals/protocol.md, section 8, "Scrubbing").
+// (docs/internals/reconfiguration.md, section 8, "Scrubbing").
 //
 // A server reads its disk only when it starts. Without scrubbing, corruption
 // could collect in all replicas until they restart together. The scrubber

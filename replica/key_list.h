@@ -1,4 +1,4 @@
-// One page of the list of a shard's keys (docs/internals/protocol.md, section
+// One page of the list of a shard's keys (docs/internals/requests.md, section
 // 15).
 //
 // The keys come in the order of Index::NextPage, so the next page may be asked

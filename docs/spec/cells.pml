@@ -1,4 +1,4 @@
-/* Cells that are written in turn (protocol.md, sections 4 and 8).
+/* Cells that are written in turn (protocol.md, section 4; reconfiguration.md, section 8).
 
    READING: a reader takes the slots one after the other, each word by word,
    while more cells are written. What it ends with is no older than what was

@@ -1,4 +1,4 @@
-/* An orderly stop (protocol.md, section 8): a server gives up its lease early.
+/* An orderly stop (reconfiguration.md, section 8): a server gives up its lease early.
 
    A shard has servers 0 and 1, and a third that always stays. Both may be
    excluded and join again. STOPPERS of them may stop in order, and server 0 may

@@ -1,4 +1,4 @@
-/* Leases (protocol.md, sections 6 and 8) in discrete time.
+/* Leases (protocol.md, section 6; reconfiguration.md, section 8) in discrete time.
 
    A replica is left out by a change. Whatever happens to its requests for a
    lease and to the coordinator, it serves nothing once the change has been

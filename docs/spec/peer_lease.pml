@@ -1,4 +1,4 @@
-/* Peer leases (protocol.md, sections 6 and 8).
+/* Peer leases (protocol.md, section 6; reconfiguration.md, section 8).
 
    Member 0 serves reads in an old epoch. A change may exclude it at any time,
    for no reason. A second coordinator may take over at any time, leads at once,

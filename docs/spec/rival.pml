@@ -1,4 +1,4 @@
-/* Two processes claim one server id (protocol.md, section 8).
+/* Two processes claim one server id (reconfiguration.md, section 8).
 
    The holder has the id. The rival starts after the holder's death, or beside
    it by mistake. Each process has a stream of its own, so reports of a dead

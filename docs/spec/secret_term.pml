@@ -1,4 +1,4 @@
-/* The term of a coordinator on a Kubernetes Secret (protocol.md, section 8).
+/* The term of a coordinator on a Kubernetes Secret (reconfiguration.md, section 8).
 
    The Secret names an election, and whether its winner has resigned. Anybody may
    claim it at any time: signs of life only decide when that is worth it. An

@@ -1,4 +1,4 @@
-/* The cut after restarts (protocol.md, section 8, "Short logs"): a log may come
+/* The cut after restarts (reconfiguration.md, section 8, "Short logs"): a log may come
    back shorter than it was, and its server cannot tell.
 
    Replica 0 is the primary, 1 the mirror, 2 the chain backup. The log has L

@@ -1,4 +1,4 @@
-/* The term of a coordinator on etcd (protocol.md, section 8) in discrete time.
+/* The term of a coordinator on etcd (reconfiguration.md, section 8) in discrete time.
 
    etcd may remove the leader's key at any time: its lease expires or is
    revoked. A keep-alive may succeed even after that. Only a read through the

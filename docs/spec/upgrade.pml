@@ -1,5 +1,5 @@
 /* Raising the cluster version while servers restart with an old or a new release
-   (protocol.md, section 17).
+   (reconfiguration.md, section 17).
 
    Two servers. A restarted process is another one, of either release. The
    coordinator may still take the former process for alive; then the new one

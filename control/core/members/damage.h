@@ -1,5 +1,5 @@
 // Members whose log is damaged while they serve: when a change excludes them,
-// and when it has to wait (protocol, section 8, "Damage").
+// and when it has to wait (protocol, section 8, "Corruption").
 //
 // Thread-safety: pure functions.
 #ifndef WHALE_CONTROL_CORE_MEMBERS_DAMAGE_H_

@@ -1,5 +1,6 @@
 // The cluster's version (common/version.h): which servers may take part, and
-// when an operator may raise it (docs/internals/protocol.md, section 17).
+// when an operator may raise it (docs/internals/reconfiguration.md, section
+// 17).
 //
 // Thread-safety: pure functions.
 #ifndef WHALE_CONTROL_CORE_VIEW_CLUSTER_VERSION_H_
