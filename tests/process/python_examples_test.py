@@ -4,6 +4,7 @@
   python_examples_test.py WHALE CPP_EXAMPLES C_EXAMPLES [TEST...]
 """
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -56,9 +57,10 @@ class ExamplesTest(unittest.TestCase):
             str(WHALE), data.parent, PORT + 32, "--tls", "--dir", data, "--fabric", "tcp",
             "--replicas", 1, "--shards", 1, "--pool-bytes", "72MiB"))
         self.addCleanup(os.chdir, os.getcwd())
-        os.chdir(data / "tls")
-        os.environ.update(WHALE_TLS_CLUSTER=secure.address,
-                          APP_TOKEN=Path("read-write.token").read_text().strip())
+        os.chdir(data.parent)
+        shutil.copytree("data/tls", "application")
+        shutil.copy("data/tls/read-write.token", "application/token")
+        os.environ.update(WHALE_TLS_CLUSTER=secure.address)
 
     def check_complete_programs(self, cluster):
         def command(name):
