@@ -1,5 +1,5 @@
 // How a server asks clients to spread their gets over the replicas
-// (client/README.md, "Routing of gets").
+// (client/core/route/read_choice.h).
 #ifndef WHALE_PROTO_LOAD_HINTS_H_
 #define WHALE_PROTO_LOAD_HINTS_H_
 

@@ -6,6 +6,10 @@
 // credentials share a refresher. It watches the map, renews each client's own
 // ticket, and holds the results until the client takes them.
 //
+// While no coordinator replies, the refresher tries each of them once, and then
+// pauses. The pause doubles from about a second up to 10 s. A call of the
+// program that needs a coordinator does not wait for that pause.
+//
 // Thread-safety: all functions from any thread. Failure: the refresher keeps
 // trying, with growing pauses, and reports an error only to a client that waits
 // for a ticket.

@@ -17,6 +17,8 @@ from support.examples import command_of, program_of  # noqa: E402
 
 WHALE, CPP, C = (Path(sys.argv.pop(1)).resolve() for _ in range(3))
 BUILD = WHALE.parents[1]
+PYTHON = ("env", f"PYTHONPATH={ROOT}/client/python", f"LD_LIBRARY_PATH={BUILD}/client/c",
+          sys.executable)
 PORT = reserve_ports()
 os.environ.update(WHALE_CLUSTER=f"127.0.0.1:{PORT}", WHALE_TIMEOUT="60s", WHALE_REDIS_PORT="0",
                   WHALE_LEASE="10s", PYTHONDONTWRITEBYTECODE="1")
@@ -38,9 +40,7 @@ class ExamplesTest(unittest.TestCase):
         self.assertRegex(run(C).stdout, rb"^hello\n2\ntoken [1-9]\d*\nonce\norder/2024-1\n"
                                         rb"0 changes before w1\.\S+\n$")
         cluster.tool("get", "{cart7}bought", code=1)
-        printed = run("env", f"PYTHONPATH={ROOT}/client/python",
-                      f"LD_LIBRARY_PATH={BUILD}/client/c", sys.executable, "-c",
-                      program_of("python")).stdout
+        printed = run(*PYTHON, "-c", program_of("python")).stdout
         self.assertEqual(printed.decode().splitlines(), [
             "3", "5", "somebody else has it", "b'greeting'", "1", "b'order/2024-1' b'book'",
             "b'user/1' b'Ada'"])
@@ -70,6 +70,8 @@ class ExamplesTest(unittest.TestCase):
             self.assertEqual(run(*command("transfer")).stdout, b"transferred\n")
         self.assertEqual(cluster.tool("get", "{bank}bob").stdout, b"20")
         self.assertEqual(run(*command("event_loop")).stdout, b"100 puts acknowledged\n")
+        listed = run(*PYTHON, ROOT / "client/example/registry.py", f"127.0.0.1:{PORT}").stdout
+        self.assertEqual(listed, b"[b'web1:80']\n[b'web1:80', b'web2:80']\n[b'web1:80']\n")
         watch = self.enterContext(subprocess.Popen(command("watch"), stdout=subprocess.PIPE))
         self.addCleanup(watch.kill)
         self.assertEqual(watch.stdout.readline(), b"watching\n")

@@ -1,5 +1,51 @@
 // Chooses the replica for a linearizable read whose caller has named none.
-// client/README.md, "Routing of gets", states the rule.
+//
+// A get takes the first of these four routes that applies.
+//
+// 1. A near replica (TCP only). A replica is near if its round trip is shorter
+//    than the primary's by at least a quarter, and by at least 0.25 ms. If a
+//    key is being written at that moment, the near replica refuses the get.
+//
+// 2. The home replica (TCP only). A client that mostly reads sends all its gets
+//    to one replica, its home, so that they share network packets. The home is
+//    a server on the client's own machine if there is one, and otherwise any
+//    replica that is no farther away than the primary. The client skips this
+//    route while it has over 128 KiB in flight (read_habits.h), or while the
+//    home takes more than twice as long to reply as the primary
+//    (reply_times.h).
+//
+// 3. All replicas (shared memory and RDMA only). A primary reports that it is
+//    saturated when it has a core to itself and has served 32 gets without
+//    becoming idle. The client then spreads its next 1,024 gets for that
+//    primary, if their values have at most about 4 KiB. Each get goes to the
+//    replica with the fewest requests outstanding, and replicas with equally
+//    many take turns. For a while, the client avoids a replica that is slower
+//    than the saturated primary, or that shares its core with other busy
+//    threads (spread.h).
+//
+// 4. The primary. The client also repeats a get there if another replica
+//    refuses it, or is silent for too long (home_reads.h).
+//
+// If a near replica is overloaded, its queue uses up the advantage of the
+// shorter distance. The client then sends some of its reads by routes 2 and 4.
+// It considers the replica overloaded if the queueing delay of reads exceeds a
+// threshold at that replica alone. The threshold is a sixth of the difference
+// between the round trips to the primary and to the near replica, or 0.25 ms if
+// that is more.
+//
+// A large value can be slow merely because the client's own link is slow. So
+// when replies of 8 KiB or more seem to queue, the client fetches a few from
+// another zone to compare, about once in 10 s (transfer_pace.h). If the near
+// replica takes more than twice as long as the distant one for the same size,
+// the client reads elsewhere for a few seconds. If it takes at most one and a
+// half times as long, the client keeps using the near replica.
+//
+// A replica on the client's own machine must confirm each read with the other
+// members. Over TCP, a busy client therefore treats that replica as neither
+// near nor its home, and if it is the primary, reads at the nearest other
+// replica. It does so while its values have at most 32 KiB on average, or 1 KiB
+// if the other replicas are in other zones. For larger values, the confirmation
+// is cheaper than the transfer.
 //
 // Any choice is safe: a backup that cannot serve the read refuses it.
 //

@@ -6,6 +6,9 @@
 // in use, operations wait by shard, and the shards take turns. The operations
 // of one shard keep their order.
 //
+// With 256 credits, the reserve has up to 32. That protects the other shards
+// while up to 16 are stuck.
+//
 // Thread-safety: none. Ownership: as OperationQueue, whose Remove also takes an
 // operation out of this queue. Only SetShards allocates.
 #ifndef WHALE_CLIENT_CORE_STATE_CREDIT_QUEUE_H_
