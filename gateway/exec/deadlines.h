@@ -8,6 +8,10 @@
 // At an overloaded key (overload.h), a sweep also fails the calls that the last
 // two have seen, except for the newest. The others keep their order.
 //
+// A RENAME or SMOVE across groups may have to wait again after it has written
+// the first of its two keys. A sweep does not fail it early in that case, but
+// lets it keep its place among the waiting calls, so that it can finish.
+//
 // Thread-safety: as the executor.
 #ifndef WHALE_GATEWAY_EXEC_DEADLINES_H_
 #define WHALE_GATEWAY_EXEC_DEADLINES_H_

@@ -4,6 +4,9 @@
 // a request. If the primary refuses that, their functions run on a draft, which
 // words the error for the one that has caused it.
 //
+// They also run on a draft if they are queued behind a script or another
+// command that fetches the same key, and the two are merged into one write.
+//
 // Thread-safety: as the call.
 #ifndef WHALE_GATEWAY_EXEC_EDITS_H_
 #define WHALE_GATEWAY_EXEC_EDITS_H_

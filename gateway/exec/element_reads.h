@@ -8,6 +8,11 @@
 // Only primaries select. So if a backup is nearer, values that fit into one
 // message are still fetched from there, which keeps the read in its zone.
 //
+// The first get of a key asks for the whole value, which the server does not
+// send if it exceeds 40 KiB. The primary then selects after all. Once a value
+// was seen to have 2 KiB or more, the primary selects for later reads of that
+// key.
+//
 // Thread-safety: none. Ownership: the database owns it.
 #ifndef WHALE_GATEWAY_EXEC_ELEMENT_READS_H_
 #define WHALE_GATEWAY_EXEC_ELEMENT_READS_H_

@@ -9,6 +9,10 @@
 // its own error. A command that needs a long value also runs by itself, since
 // the primary can often carry it out without sending that value.
 //
+// If another gateway changes one of its keys first, the run is repeated, and
+// the primary gives it time for that. After eight conflicts, the commands on
+// that key run by themselves for a while.
+//
 // Thread-safety: as the step. Ownership: its first call owns it.
 #ifndef WHALE_GATEWAY_SESSION_RUN_STEP_H_
 #define WHALE_GATEWAY_SESSION_RUN_STEP_H_

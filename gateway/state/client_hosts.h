@@ -4,6 +4,18 @@
 // All of it fades, so connections repeat theirs once a second. A program that
 // connects for each request thus counts in between.
 //
+// A claim is how a gateway tells its peers that it is serving an IP. Suppose
+// that a gateway is the master of an IP, and a client from there has sent it a
+// command on keys. The gateway then claims the IP for as long as that
+// connection stays open, even if the client sends nothing more, and for up to 3
+// s afterwards. So if a second program on that host connects to another
+// gateway, the first program does not have to move.
+//
+// The master may have no claim, for example because the IP's clients have all
+// connected to another gateway without asking a sentinel. Only then can that
+// other gateway claim the IP. Unlike the master, it needs a client that keeps
+// sending commands, and not merely an open connection.
+//
 // Thread-safety: all functions from any thread.
 #ifndef WHALE_GATEWAY_STATE_CLIENT_HOSTS_H_
 #define WHALE_GATEWAY_STATE_CLIENT_HOSTS_H_

@@ -8,6 +8,18 @@
 // pipeline may take any time, but a pipeline behind a stalled shard gets all
 // its errors within one timeout.
 //
+// To notice arrivals behind a slow command, the gateway reads up to 1 MiB ahead
+// on the connection. For commands beyond that, the time counts from the moment
+// at which the client last sent any bytes. Once a read has been sent to the
+// cluster, its time no longer starts again. The same holds for a write that
+// merges the commands of several connections.
+//
+// A merged write has the earliest of its commands' deadlines. A new write could
+// thus time out early because it was merged with an old one. To limit that, a
+// write is not merged if the earlier deadline would leave it less than about
+// half of its remaining time. If the merged request could not be sent, each
+// write waits until its own deadline.
+//
 // Thread-safety: none.
 #ifndef WHALE_GATEWAY_STATE_DEADLINE_H_
 #define WHALE_GATEWAY_STATE_DEADLINE_H_

@@ -9,6 +9,17 @@
 // connections' buffers. Small ones also have an eighth of their own, so that
 // they do not wait for large ones on a stalled shard.
 //
+// A command may exceed the limit if it is the oldest, or if it is large and no
+// other large command is running. If memory is about to become free because
+// clients are reading their backlog of replies, such a command first waits for
+// that memory, for up to half of --timeout.
+//
+// For a write that it computes itself, such as a script, the gateway knows the
+// reply before it commits. If the client has left so many earlier replies
+// unread that this reply does not fit, the gateway does not commit the write.
+// It runs the write again once the client has read those replies. Meanwhile,
+// other clients can use the write's keys.
+//
 // Thread-safety: none. Ownership: budget and shares may end in any order.
 #ifndef WHALE_GATEWAY_STATE_FETCH_BUDGET_H_
 #define WHALE_GATEWAY_STATE_FETCH_BUDGET_H_

@@ -7,6 +7,10 @@
 // because it has no token, is ready. A new one that can is ready after its
 // first success.
 //
+// A silent replica stalls those gets, so it also suffices that most replicas of
+// a shard with three or more reply to stale gets. With two replicas, one of
+// them suffices for the length of --lease.
+//
 // Thread-safety: all functions from any thread.
 #ifndef WHALE_GATEWAY_STATE_READINESS_H_
 #define WHALE_GATEWAY_STATE_READINESS_H_
