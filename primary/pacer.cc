@@ -14,7 +14,7 @@ constexpr uint64_t kMaxGatheredBytes = 8 * kKiB;
 // A batch has what the link carries in this time, and at least so many bytes.
 constexpr int64_t kDeliveryBatchNs = 250'000'000;
 constexpr uint64_t kMinDeliveryBatchBytes = 256 * kKiB;
-// The same for a piece of a value.
+// The same for a piece of a value, because each piece costs every hop a turn.
 constexpr double kPieceNs = 500'000;
 constexpr uint64_t kMinPieceBytes = 8 * kKiB;
 constexpr int64_t kFarRoundTripNs = 250'000;

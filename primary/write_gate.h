@@ -3,7 +3,8 @@
 //
 // Commits are in order. So a write that has an LSN waits for all before it,
 // while one that has none can pass others. Nothing is decided about a write
-// while it waits here. Records that the primary makes itself do not come here.
+// while it waits here. Records that the primary makes itself do not come here,
+// nor do those that a new epoch delivers again.
 //
 // Pure. Thread-safety: none. Ownership: `state` and `ordering` outlive it.
 // Allocates only for writes that wait.
