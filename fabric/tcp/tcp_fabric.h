@@ -49,7 +49,10 @@ struct TcpOptions {
   // Requests of one connection that may be posted and not yet completed.
   uint32_t send_queue_depth = 1024;
   // While the buffers of all connections take so much, no long message is sent,
-  // and those that arrive in parts are cut.
+  // and those that arrive in parts are cut. Meanwhile, each connection's extra
+  // buffer for TLS is limited to 16 KiB. And instead of copying values above 4
+  // KiB into replies, the server sends them separately, into the client's own
+  // buffer.
   size_t long_message_bytes = 32 << 20;
   // The longest time that a peer may take to resolve, connect and answer.
   int64_t handshake_us = 5'000'000;
