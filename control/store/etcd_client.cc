@@ -23,6 +23,7 @@ namespace {
 constexpr absl::Duration kOneMember = absl::Milliseconds(700);
 // While etcd elects a leader, it drops writes without a reply. So these are
 // repeated sooner, unless etcd has been slow for longer than an election takes.
+// Earlier attempts stay open, and the first reply counts.
 constexpr absl::Duration kOneWrite = absl::Milliseconds(200);
 constexpr absl::Duration kElection = absl::Milliseconds(2500);
 constexpr absl::Duration kPause = absl::Milliseconds(50);

@@ -8,6 +8,22 @@
 // A connection that replaces another begins with a large probe, and the link
 // counts as working only once that has arrived. Others get one now and then,
 // because only clients send large packets to a primary.
+// After a redial or a silence, the server and its peers send one on all their
+// links, so that the coordinator knows all bad links before the first fails.
+//
+// Any completion counts as a sign of life. Over TCP, so do bytes that leave
+// while more wait for a full link. A link is suspected if a connection is down
+// or silent for half a lease. It has failed if
+// - a connection is down for a lease, or a little longer if it was never up,
+// - both connections are silent for a lease, or one for three leases,
+// - redials succeed, but no request has completed for a lease, or
+// - incoming connections keep dying for a lease, less than half a lease apart.
+//
+// A server closes silent connections that have failed, and dials again. Each
+// such stall doubles the time that it gives this peer, so a slow peer does not
+// cause endless changes. The doubling is taken back if the stall was a cut: the
+// peer's host had acknowledged nothing on either connection for three quarters
+// of a lease, and the next probe to complete takes less than half a lease.
 //
 // Thread-safety: none. Ownership: runtime and peers outlive it.
 #ifndef WHALE_NODE_HEALTH_LINK_WATCH_H_
