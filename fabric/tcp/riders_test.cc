@@ -1,4 +1,5 @@
-// Two servers with a connection each way, over paths that can stall.
+// Two servers with a connection each way, over paths that can stall. The
+// simulator has no acknowledgements that ride, so only these tests cover them.
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
