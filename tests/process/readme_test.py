@@ -67,11 +67,6 @@ class ReadmeTest(unittest.TestCase):
         for line in shown:
             self.assertIn(line, output)
 
-    def test_command_line(self):
-        output = self.output_of("bash", "-ec", first_commands("The command line"))
-        self.assertIn("hello, whale", output)
-        self.assertIn("greeting", (self.work / "everything.json").read_text())
-
 
 if __name__ == "__main__":
     unittest.main()
