@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# The commands of docs/deploy.md for a cluster that survives the loss of any host, word for
+# The commands of docs/one_machine.md for a cluster that survives the loss of any host, word for
 # word: etcd, a coordinator and a server on each of three hosts. Each host in turn
 # is cut off without a word, the one with the leading coordinator too. Clients on a
 # fourth host write meanwhile. Without WHALE_FULL_TESTS=1, only host 1 is cut off.
-# Then host 3 loses all its data, and is replaced as docs/recovery.md says.
+# Then host 3 loses all its data, and is replaced as that page says.
 # Needs root, to make network namespaces, and etcd; exits with 77 otherwise.
 #
 #   any_host_test.sh WHALE
@@ -15,7 +15,7 @@ export WHALE_DOMAIN=shm  # the disk does not matter here
 
 # shellcheck disable=SC2016
 mapfile -t commands < <(sed -n 's/^    host\$n\$ //p' "$readme")
-[[ ${#commands[@]} -eq 3 ]] || fail "docs/deploy.md has other commands"
+[[ ${#commands[@]} -eq 3 ]] || fail "docs/one_machine.md has other commands"
 run_step() { WHALE_MACHINE=host$1 start_line "$1" "${2//\$n/$1}"; } # HOST COMMAND
 status_says() { client status | grep "$1"; }
 for host in 1 2 3; do
@@ -43,8 +43,8 @@ until_ok "no warning of etcd" status_says "warning: the etcd member host3 at hos
 client status --check-host-loss
 [[ $? -eq 1 ]] || fail "the check passes without a member of etcd"
 old=$(on 1 etcdctl member list | grep host3 | cut -d, -f1)
-mapfile -t steps < <(sed -n "s/ID_OF_HOST3/$old/;s/^ *host1[$] etcdctl member //p" "${readme%/*}/recovery.md")
-[[ ${#steps[@]} -eq 3 ]] || fail "docs/recovery.md has other commands"
+mapfile -t steps < <(sed -n "s/ID_OF_HOST3/$old/;s/^ *host1[$] etcdctl member //p" "$readme")
+[[ ${#steps[@]} -eq 3 ]] || fail "docs/one_machine.md has other commands"
 for step in "${steps[@]}"; do
   # shellcheck disable=SC2086
   until_ok "etcdctl member $step" on 1 etcdctl member $step

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The commands of docs/deploy.md for several machines, word for word: three servers on
+# The commands of docs/one_machine.md for several machines, word for word: three servers on
 # three hosts over TCP, the coordinator on the first, clients on a fourth. One
 # host is cut off without a word and plugged in again. Then a server with another
 # fabric is refused.
@@ -12,8 +12,9 @@ export HOST_KERNEL=shared
 # shellcheck source=tests/process/hosts_lib.sh
 source "$(dirname "$0")/hosts_lib.sh"
 
-mapfile -t commands < <(sed -n '/--allow-plaintext/s/^    host\([0-9]\)\$ /\1 /p' "$readme")
-[[ ${#commands[@]} -eq 5 ]] || fail "docs/deploy.md has other commands"
+mapfile -t commands < <(sed -n \
+  '/^## Try it without TLS/,/^## /s/^    host\([0-9]\)\$ /\1 /p' "$readme")
+[[ ${#commands[@]} -eq 5 ]] || fail "docs/one_machine.md has other commands"
 for command in "${commands[@]:0:4}"; do
   start_line "${command%% *}" "${command#* }"
 done

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# "From one host to three" of docs/operations.md, word for word. Then each host in turn is cut
+# "From one host to three" of docs/one_machine.md, word for word. Then each host in turn is cut
 # off. Without WHALE_FULL_TESTS=1, only host 1 is, which had the only copy and the store.
 # Needs root, to make network namespaces, and etcd; exits with 77 otherwise.
 #
@@ -10,8 +10,7 @@ hash etcd 2>/dev/null || { echo "skipped: needs etcd"; exit 77; }
 source "$(dirname "$0")/hosts_lib.sh"
 export WHALE_DOMAIN=shm  # the disk does not matter here
 
-mapfile -t steps < <(sed -n '/^### From one host to three/,/^## /s/^    host1[$] //p' \
-  "${readme%/*}/operations.md")
+mapfile -t steps < <(sed -n '/^## From one host to three/,/^## /s/^    host1[$] //p' "$readme")
 mapfile -t of_each_host < <(sed -n 's/^    host[$]n[$] //p' "$readme")
 [[ ${#steps[@]} -eq 7 && ${#of_each_host[@]} -eq 3 ]] || fail "the manual has other commands"
 
