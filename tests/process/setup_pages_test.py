@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""Runs the examples of docs/configuration.md, docs/checklist.md and docs/bugs.md.
+"""Runs examples of docs/configuration.md, docs/checklist.md, docs/backups.md and docs/bugs.md.
 
   setup_pages_test.py WHALE [TEST...]
 
@@ -17,6 +17,7 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from life import manual  # noqa: E402
 from support.cluster import DEADLINE_SECONDS, reserve_ports  # noqa: E402
 from support.examples import as_trial, blocks_of  # noqa: E402
 
@@ -61,6 +62,21 @@ class PagesTest(unittest.TestCase):
         self.follow(START, CONNECT, status,
                     f'{host_loss.strip()} || echo "exit code $?"\n# exit code 1\n',
                     re.sub(r"--seconds \d+", "--seconds 1", verify), STOP)
+
+    def test_deleted_keys_come_back_and_later_writes_stay(self):
+        blocks = manual.all_blocks()
+        steps = "".join(f"{command.text}\n" for number in (1, 2) for command
+                        in manual.commands_of(blocks[f"backups#get-back-deleted-keys/{number}"]))
+        for shown, real in (("7700", str(PORT + 30)), ("16GiB", "128MiB"),
+                            ("DIRECTORY", "backups"), ("NUMBER", "1"),
+                            ("env -i", "env -i WHALE_TIMEOUT=60s WHALE_LEASE=10s")):
+            steps = steps.replace(shown, real)
+        self.follow(START, CONNECT, "whale put user/a old; whale put user/b old\n",
+                    "whale backup backups; whale delete --prefix user/; whale put user/b new\n",
+                    "set -m\n", "trap 'kill %scratch; wait %scratch || true' EXIT\n", steps,
+                    "whale dump after.tsv\n")
+        self.assertCountEqual((self.work / "after.tsv").read_text().splitlines(),
+                              ["greeting\thello", "user/a\told", "user/b\tnew"])
 
     def test_bug_report_has_the_state_and_no_keys_or_values(self):
         collect, check_pool = blocks_of("bugs.md", "sh")
