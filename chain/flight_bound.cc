@@ -66,8 +66,6 @@ void FlightBound::TakeLone(int64_t took_ns) {
 
 // One sample at most doubles or halves what was in flight, so that a single
 // pause of a process does little harm.
-// One measurement can at most double or halve the bytes in flight, so that a
-// single pause of a process does little harm.
 void FlightBound::Adjust(int64_t took_ns) {
   const double factor = std::clamp(
       static_cast<double>(allowed_ns()) / static_cast<double>(took_ns), 0.5,
