@@ -1,6 +1,9 @@
 // `--balance load`: moves a primary, or later a replica, away from a server
 // that stays hot (docs/internals/health.md, "Moves by load").
 //
+// Each change, failure, copy or split begins the samples anew. A moved shard
+// rests for a while, and twice as long when it moves back.
+//
 // Thread-safety: none; part of the core. Only the chosen primaries are durable.
 #ifndef WHALE_CONTROL_CORE_PLAN_LOAD_BALANCER_H_
 #define WHALE_CONTROL_CORE_PLAN_LOAD_BALANCER_H_
