@@ -187,8 +187,9 @@ class IdleClientsTest(TestCase):
         for name, *arguments in [*calls, ("keys",), ("keys", "k"), ("scan",)]:
             with self.subTest(name), self.assertRaisesRegex(whale.Error, "within 20 ms"):
                 list(getattr(client, name)(*arguments, timeout=0.02))
+        # A healthy coordinator may hold a request for 500 ms, so only a longer call blames it.
         with self.assertRaisesRegex(whale.Unavailable, "no coordinator replies"):
-            client.get("key", timeout=0.2)
+            client.get("key", timeout=2)
 
 
 class IdleProgramsTest(TestCase):
