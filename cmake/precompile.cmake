@@ -1,11 +1,11 @@
 # Clang's precompiled headers: one for all code, and two on top of it for tests.
 
-# whale_precompile(NAME [ON other]) compiles cmake/NAME.h.
+# whale_precompile(NAME [ON other] [SUM_FLAGS flag...]) compiles cmake/NAME.h.
 #
 # It is made without ccache, because it contains absolute paths. NAME.pch.sum has its
 # preprocessed text, which ccache hashes instead, and which changes only if a header does.
 function(whale_precompile name)
-  cmake_parse_arguments(ARG "" "ON" "" ${ARGN})
+  cmake_parse_arguments(ARG "" "ON" "SUM_FLAGS" ${ARGN})
   string(TOUPPER ${CMAKE_BUILD_TYPE} type)
   separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS} ${CMAKE_CXX_FLAGS_${type}}")
   get_directory_property(options COMPILE_OPTIONS)
@@ -17,7 +17,7 @@ function(whale_precompile name)
   # An upgraded package has headers with old dates, which Ninja does not notice.
   file(GLOB packages /var/lib/dpkg/status)
   add_custom_command(OUTPUT ${pch}.sum
-    COMMAND ${compile} -E -P -dD -MD -MT ${pch}.sum -MF ${pch}.d -o ${pch}.new
+    COMMAND ${compile} -E -P -dD ${ARG_SUM_FLAGS} -MD -MT ${pch}.sum -MF ${pch}.d -o ${pch}.new
     COMMAND ${CMAKE_COMMAND} -E copy_if_different ${pch}.new ${pch}.sum
     DEPENDS ${header} ${packages} whale_proto_header DEPFILE ${pch}.d VERBATIM)
   if(ARG_ON)
@@ -52,4 +52,5 @@ set(whale_huge_pages env GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
 list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER ${whale_huge_pages})
 whale_precompile(precompiled)
 whale_precompile(precompiled_tests ON precompiled)
-whale_precompile(precompiled_sim ON precompiled_tests)
+# This one has Whale's own headers. Clang refuses it once a comment in one of them has changed.
+whale_precompile(precompiled_sim ON precompiled_tests SUM_FLAGS -C)
