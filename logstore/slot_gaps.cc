@@ -47,7 +47,7 @@ uint64_t SlotGaps::MaxGapOf(uint32_t slot) const {
   return std::ranges::max(gaps_[slot]) * (slot_bytes_ / kUnitsPerSlot);
 }
 
-uint64_t SlotGaps::BytesPerSlotWithGaps(uint64_t live_bytes) const {
+uint64_t SlotGaps::BytesPerSlot(uint64_t live_bytes) const {
   if (live_bytes == known_live_bytes_) return known_bytes_per_slot_;
   // Fills slots with the longest gaps first, until all live bytes are placed.
   uint64_t left_bytes = live_bytes;

@@ -41,15 +41,13 @@ class SlotGaps {
   uint64_t MaxGapOf(uint32_t slot) const;
   // Returns the mean bytes of records per slot in the worst packing: at least
   // half of a slot. `live_bytes`: of all live records, large or not.
-  uint64_t BytesPerSlot(uint64_t live_bytes) const {
-    return large_records_ == 0 ? slot_bytes_ : BytesPerSlotWithGaps(live_bytes);
-  }
+  uint64_t BytesPerSlot(uint64_t live_bytes) const;
+  // Without any, slots have no gaps that count.
+  bool has_large_records() const { return large_records_ != 0; }
 
  private:
   // Gaps are rounded up to this part of a slot.
   static constexpr uint64_t kUnitsPerSlot = 128;
-
-  [[gnu::noinline]] uint64_t BytesPerSlotWithGaps(uint64_t live_bytes) const;
 
   const uint64_t slot_bytes_;
   const uint64_t max_small_bytes_;
