@@ -62,7 +62,7 @@ class TransactTest(TestCase):
         self.assertRaisesRegex(whale.Conflict, "another commit", self.client.transact, fail)
         self.assertEqual(self.client.get("count"), b"30")
 
-    def test_a_write_that_would_run_after_the_commit_raises(self):
+    def test_a_read_or_write_that_would_run_after_the_commit_raises(self):
         def generator(transaction):
             yield transaction.put("k", "late")
 
@@ -78,9 +78,12 @@ class TransactTest(TestCase):
         async def forgets_await(transaction):
             return coroutine(transaction)
 
-        async def with_aio():
+        async def returns_get(transaction):
+            return transaction.get("k")
+
+        async def with_aio(function):
             async with aio.connect(self.cluster.address, timeout=60) as client:
-                await (await client.transact(forgets_await))
+                await (await client.transact(function))
 
         transact = self.client.transact
         kept = transact(lambda transaction: transaction)
@@ -88,9 +91,12 @@ class TransactTest(TestCase):
         kept.commit()
         for finish, lazy in ((list, transact(generator)), (asyncio.run, transact(coroutine)),
                              (asyncio.run, drain(transact(async_generator))),
-                             (asyncio.run, with_aio())):
-            self.assertRaisesRegex(TypeError, "never be stored", finish, lazy)
-        self.assertEqual(list(transact(lambda t: (t.get(key) for key in ["k"]))), [b"reused"])
+                             (asyncio.run, with_aio(forgets_await)),
+                             (asyncio.run, with_aio(returns_get)),
+                             (list, transact(lambda t: (t.get(key) for key in ["k"]))),
+                             (list, transact(lambda t: map(t.delete, ["k"])))):
+            self.assertRaisesRegex(TypeError, "outside its transaction", finish, lazy)
+        self.assertEqual(list(transact(lambda t: map(bytes.upper, [t.get("k")]))), [b"REUSED"])
 
     def test_an_error_after_torn_reads_is_a_conflict(self):
         def fail(transaction, error):
