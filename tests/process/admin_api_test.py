@@ -79,12 +79,27 @@ class AdminApiTest(TestCase):
     def test_lower_durability_is_told_and_logged(self):
         self.cluster.start(1, 2, 3)
         wait_for("the cluster", lambda: [s.active for s in self.shards()] == [True])
-        request = pb.SetPolicyRequest(policy=pb.Policy(lease_us=20_000_000))
+        request = pb.SetPolicyRequest(fields=["mirrors"])
         first, second = (str(services.AdminStub(self.channel).UpdatePolicy(
             request, metadata=bearer("admin")).warnings) for _ in range(2))
         self.assertIn("mirrors falls from 1 to 0", first)
         self.assertNotIn("falls", second)
         self.assertIn("mirrors falls from 1 to 0", self.cluster.log(COORDINATOR))
+
+    def test_a_request_without_fields_clears_no_setting(self):
+        def update(policy):
+            services.AdminStub(self.channel).UpdatePolicy(pb.SetPolicyRequest(policy=policy),
+                                                          metadata=bearer("admin"))
+
+        self.cluster.start(1, 2, 3)
+        wait_for("the cluster", lambda: [s.active for s in self.shards()] == [True])
+        with self.assertRaisesRegex(grpc.RpcError, "(?s)INVALID_ARGUMENT.*clear policy.mirrors"):
+            update(pb.Policy(lease_us=20_000_000))
+        policy = self.shards()[0].policy
+        self.assertEqual(policy.mirrors, 1)
+        policy.mirrors = 2
+        update(policy)
+        wait_for("the policy", lambda: self.shards()[0].policy == policy)
 
     def test_a_callers_text_stays_within_its_field_of_the_log(self):
         self.cluster.start(1, 2, 3)
