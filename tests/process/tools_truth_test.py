@@ -155,6 +155,8 @@ class ToolsTest(TestCase):
         self.assertEqual(new.tool("get", "key").stdout, b"value")
         cluster.tool("volume", "delete", "broken")
         cluster.tool("backup", backups)
+        listed = cluster.tool("backup", backups, "--list").stdout.splitlines()
+        self.assertEqual([row.split()[4] for row in listed[1:]], [b"incomplete", b"complete"])
 
     def test_backup_has_all_but_the_unavailable_shard(self):
         cluster = self.two_servers()
