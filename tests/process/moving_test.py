@@ -183,7 +183,8 @@ class MovingTest(TestCase):
             "--port", 0, "--tls-port", FIRST + n, "--tls-cluster", "yes",
             "--tls-auth-clients", "no", "--tls-cert-file", pem("own"), "--tls-key-file", pem("key"),
             "--tls-ca-cert-file", pem("ca")))
-        rights = "~* +@read +@connection +multi +exec +cluster|nodes +cluster|slots".split()
+        rights = ("~* +@read +@connection +multi +exec +cluster|nodes +cluster|slots "
+                  "+cluster|countkeysinslot").split()
         for node in nodes:
             node.execute_command("ACL", "SETUSER", "reader", "on", ">pw", *rights)
             fill(node, 900)
@@ -195,6 +196,8 @@ class MovingTest(TestCase):
         fill(wanted, 900)
         self.export(4)
         self.assertEqual((target.dbsize(), digest(target)), (900, digest(wanted)))
+        nodes[0].execute_command("ACL", "SETUSER", "reader", "-cluster|countkeysinslot")
+        self.assertIn("refused to count the keys", self.says(*load))
         for name in "other", "unsigned":
             nodes[1].config_set("tls-cert-file", pem(name))
             self.assertRegex(self.says(*load, code=2),
@@ -263,6 +266,19 @@ class MovingTest(TestCase):
 
         nodes[0].config_set("cluster-preferred-endpoint-type", "hostname")
         self.assertIn("cluster-announce-hostname", self.says("load", URL, code=2))
+
+    def test_keys_that_only_dbsize_shows(self):
+        """As in Redis 8. Here, another command gives DBSIZE its larger number."""
+        self.start_whale("--key-tags")
+        renames = "--rename-command", "DBSIZE", "", "--rename-command", "LASTSAVE", "DBSIZE"
+        nodes = self.start_nodes(lambda n: renames if n == 1 else ())
+        for node in nodes:
+            fill(node, 90)
+        done = self.cluster.tool("load", URL, "--json", code=2)
+        summary = json.loads(done.stdout)
+        self.assertEqual((summary["records"], summary["skipped_by_reason"]), (90, {"wrong_node": {
+            "count": nodes[1].dbsize() - len(nodes[1].keys()), "first": []}}))
+        self.assertIn(b"does not tell their names", done.stderr)
 
     def test_huge_collections_among_small_ones(self):
         def load():

@@ -29,6 +29,8 @@ inline constexpr std::string_view kKeyHasLease = "lease";
 class SkippedKeys {
  public:
   void Add(std::string_view reason, std::string_view key);
+  // For keys whose names the source does not tell.
+  void AddUnnamed(std::string_view reason, uint64_t count);
 
   uint64_t count() const { return count_; }
   // A line for each reason.
