@@ -40,7 +40,7 @@ class CopyMemoryTest(unittest.TestCase):
         self.peaks = self.enterContext(heap_peaks_mib(cluster))
         self.empty_mib = max(self.peaks.values())
         cluster.tool("load", "-", "--format", "tsv",
-                     stdin="\n".join(f"k{i % KEYS}\tv" for i in range(WRITES)).encode())
+                     stdin="".join(f"k{i % KEYS}\tv\n" for i in range(WRITES)).encode())
         self.check("load")
 
         cluster.kill(3)

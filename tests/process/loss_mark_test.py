@@ -78,9 +78,9 @@ class LossMarkTest(TestCase):
         self.cluster.tool("admin", "set-policy", "--mirrors", 2, "--wait")
         self.cluster.wait_until_served_by(*SERVERS)
         self.recover(wiped=[2, 3])
-        for piped, flags, says in (b"", (), b"pipe is empty"), (b"x", ["--exact"], b"from a file"):
+        for piped, says in (b"", b"only 0 of"), (b"x", b"only from a file"):
             self.assertIn(says, self.cluster.tool("volume", "import", "disk", "-", "--size", 2,
-                                                  "--replace", *flags, stdin=piped, code=2).stderr)
+                                                  "--replace", stdin=piped, code=2).stderr)
         saved = self.directory / "saved"
         done = self.cluster.tool("volume", "export", "disk", saved, "--accept-loss", "--json")
         self.assertIn(b"may be torn: the last writes", done.stderr)

@@ -61,10 +61,10 @@ class EarlyEndTest(TestCase):
         path.unlink()
 
     def test_volumes(self):
-        self.assertIn("nothing was imported", self.replace(b"", "--exact", code=2))
-        self.assertIn("warning: standard input has only 0 of", self.replace(b""))
-        self.assert_volume_has(b"")
-        self.assertEqual(self.replace(IMAGE, "--exact"), "")
+        for piped in b"", b"x":
+            self.assertIn("nothing was imported", self.replace(piped, code=2))
+        self.assertEqual(self.cluster.tool("volume", "list", "--json").stdout, b"")
+        self.assertEqual(self.replace(IMAGE), "")
 
         # A fence would raise the generation.
         listed = self.cluster.tool("volume", "list", "--json").stdout
@@ -72,19 +72,19 @@ class EarlyEndTest(TestCase):
         short.write_bytes(b"short")
         self.assertIn("only 5 of", self.replace(b"", "--exact", file=short, code=2))
         for name in "-", "/dev/stdin":
-            self.assertIn("pipe is empty", self.replace(b"", file=name, code=2))
+            self.assertIn("only 0 of", self.replace(b"", file=name, code=2))
         self.assertEqual(self.cluster.tool("volume", "list", "--json").stdout, listed)
 
         for size in 1, 256 << 10, len(IMAGE) - 1:
-            self.assertIn(f"only {size} of", self.replace(b"x" * size, "--exact", code=2))
-        self.assertIn("larger --size", self.replace(b"x" + IMAGE, "--exact", code=2))
+            self.assertIn(f"only {size} of", self.replace(b"x" * size, code=2))
+        self.assertIn("larger --size", self.replace(b"x" + IMAGE, code=2))
         self.assert_volume_has(IMAGE)
 
-        for name, start in ("-", b"piped"), (short, b"short"), ("/dev/null", b""):
+        for name, start in (short, b"short"), ("/dev/null", b""):
             self.assertRegex(self.replace(start, file=name), f"warning.*only {len(start)} of.*cut")
             self.assert_volume_has(start)
         for kind, start in ("gzip", gzip.compress(b"disk")), ("qcow", b"QFI\xfb\0\0\0\3"):
-            self.assertIn(f"has the format {kind}", self.replace(start))
+            self.assertIn(f"has the format {kind}", self.replace(start.ljust(len(IMAGE), b"\0")))
             self.assert_volume_has(start)
 
     def test_keys_and_values(self):
@@ -94,7 +94,14 @@ class EarlyEndTest(TestCase):
         self.assertEqual(self.says("put", "a", "-", stdin=b"no newline"), "")
         for words in readers:
             self.assertEqual(self.says(*words, "--quiet", stdin=b"a\t123456\n"), "")
-            self.assertEqual(self.says(*words, "--quiet", stdin=b"a\t123").count("cut off"), 1)
+        self.assertEqual(self.says(*readers[1], "--quiet", stdin=b"a\t123").count("cut off"), 1)
+        for piped in b"a\t123", b"c\t1\na\t123", b"key,value\nd,1\na,123":
+            self.assertIn("within a line", self.says("load", "-", stdin=piped, code=2))
+        self.assertEqual([self.cluster.tool("get", key).stdout for key in "acd"],
+                         [b"123456", b"1", b"1"])
+        file = self.directory / "edited"
+        file.write_bytes(b"a\t123")
+        self.assertEqual(self.says("load", file).count("cut off"), 1)
         self.assertEqual(self.cluster.tool("get", "a").stdout, b"123")
 
 

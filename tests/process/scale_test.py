@@ -35,7 +35,8 @@ class ScaleTest(unittest.TestCase):
         self.tool = self.cluster.tool
 
     def load(self, lines):
-        self.tool("load", "-", "--format", "tsv", stdin="\n".join(lines).encode())
+        self.tool("load", "-", "--format", "tsv",
+                  stdin="".join(f"{line}\n" for line in lines).encode())
 
     def json(self, *words):
         return json.loads(self.tool(*words, "--json").stdout)

@@ -24,6 +24,7 @@
 #include "tools/options/cluster_flags.h"
 #include "tools/options/program.h"
 #include "tools/records/database_files.h"
+#include "tools/records/early_end.h"
 #include "tools/records/records.h"
 
 namespace whale::tools {
@@ -99,6 +100,7 @@ absl::StatusOr<std::unique_ptr<RecordReader>> OpenReader(
     const LoadCommandFlags& flags, const InputFile* input, SkippedKeys* skipped,
     ByteSource source) {
   ReaderOptions options = ReaderOptionsOf(flags);
+  options.is_pipe = IsPipe(*input);
   options.skip_leased = [skipped](const std::string& key) {
     skipped->Add(kKeyHasLease, key);
   };
@@ -189,7 +191,7 @@ void AddCsvFlags(Options* options, CsvOptions* csv) {
       [csv](std::string_view text) { return SetDelimiter(text, csv); });
   options->Add("header", "WHEN", "auto",
                "CSV: yes if the first row names the columns, else no; auto "
-               "looks for the columns' names, and refuses a file named .csv "
+               "looks for the columns' names, and refuses input "
                "that does not have them",
                [csv](std::string_view text) -> absl::Status {
                  if (text == "auto") return absl::OkStatus();

@@ -38,4 +38,17 @@ ByteSource WarnOfEarlyEnd(ByteSource source, bool has_lines, Warn warn) {
   };
 }
 
+ByteSource RefuseCutLine(ByteSource source) {
+  return [source = std::move(source), last = '\n'](
+             char* to, size_t max_bytes) mutable -> absl::StatusOr<size_t> {
+    WHALE_ASSIGN_OR_RETURN(const size_t got, source(to, max_bytes));
+    if (got > 0) last = to[got - 1];
+    if (got > 0 || last == '\n' || last == '\r') return got;
+    return absl::InvalidArgumentError(
+        "the pipe ends within a line, which is not loaded; check that the "
+        "command that wrote it has succeeded. If the line is complete, end it "
+        "with a newline, as `awk 1` does");
+  };
+}
+
 }  // namespace whale::tools

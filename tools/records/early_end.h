@@ -15,8 +15,12 @@ bool IsPipe(const InputFile& file);
 
 // Passes the bytes on, and warns at the end if there were none. With
 // `has_lines`, it also warns if the last line has no end; editors omit that
-// too, so it cannot be an error. An end between two lines is not noticed.
+// too, so in a file it is no error. An end between two lines is not noticed.
 ByteSource WarnOfEarlyEnd(ByteSource source, bool has_lines, Warn warn);
+
+// Passes the bytes on, but fails in place of an end within a line, so that no
+// reader takes the rest of a record for a record. Errors: kInvalidArgument.
+ByteSource RefuseCutLine(ByteSource source);
 
 }  // namespace whale::tools
 

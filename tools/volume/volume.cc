@@ -118,11 +118,11 @@ absl::Status DeleteVolume(const VolumeCommandFlags& flags,
 
 volume::Replaces WhatImportReplaces(const VolumeCommandFlags& flags,
                                     const ImportFile& file) {
-  if (!flags.replace || file.is_empty_pipe()) return volume::Replaces::kNothing;
+  if (!flags.replace) return volume::Replaces::kNothing;
   // The remains of a volume with data loss are discarded before the first read,
   // when the pipe may still turn out short.
-  return flags.exact && !file.has_known_size() ? volume::Replaces::kIntact
-                                               : volume::Replaces::kAny;
+  return file.is_exact() && !file.has_known_size() ? volume::Replaces::kIntact
+                                                   : volume::Replaces::kAny;
 }
 
 absl::Status ImportVolume(const VolumeCommandFlags& flags,
@@ -146,16 +146,9 @@ absl::Status ImportVolume(const VolumeCommandFlags& flags,
   const volume::Replaces replaces = WhatImportReplaces(flags, file);
   const auto info = volume::ImportReplacing(client, from, replaces);
   const bool is_lost = absl::IsDataLoss(info.status());
-  if (file.is_empty_pipe() &&
-      (is_lost || absl::IsAlreadyExists(info.status()))) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("the pipe is empty, so volume ", flags.name,
-                     " stays as it is; check the command that writes the pipe. "
-                     "For a volume of zeros, import /dev/null"));
-  }
   if (is_lost && replaces == volume::Replaces::kIntact) {
     return absl::DataLossError(
-        absl::StrCat("--exact replaces a volume with data loss only from a "
+        absl::StrCat("a volume with data loss can be replaced only from a "
                      "file, not from a pipe: ",
                      info.status().message()));
   }
@@ -259,11 +252,11 @@ void RegisterVolume(Program& program) {
   Command& from_file =
       program.Add("volume import", "Creates a volume with the bytes of a file",
                   "The volume appears atomically. Pages of zeros take no "
-                  "space. Input that is shorter than --size is\n"
-                  "padded with zeros, with a warning; an empty pipe replaces "
-                  "no volume. With a pipe, give --exact:\n"
+                  "space. A file that is shorter than --size is\n"
+                  "padded with zeros, with a warning. A pipe must have exactly "
+                  "that size, or nothing is imported:\n"
                   "  zcat disk.img.gz | whale volume import disk - --size 1GiB "
-                  "--exact --replace");
+                  "--replace");
   VolumeCommandFlags* const flags =
       SetUpVolumeCommand(&from_file, ImportVolume);
   from_file.options.AddBytes("size", &flags->size_bytes,
@@ -275,7 +268,7 @@ void RegisterVolume(Program& program) {
       "if the volume exists, fence its writer and replace it");
   from_file.options.AddFlag(
       "exact", &flags->exact,
-      "fail, and replace nothing, if the input is shorter than --size");
+      "fail, and replace nothing, if the file is shorter than --size");
   from_file.options.AddArgument(
       "FILE", &flags->file,
       "raw image or block device, or - for standard input");
