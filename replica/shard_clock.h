@@ -69,7 +69,7 @@ class ShardClock {
   void Turn(Moment now);
   // Returns true if the machine's clock has leapt, and the other clocks have
   // not confirmed that. NowMs may then go back, so nothing may be ordered by
-  // it. Turn ends this after a second.
+  // it. Turn ends this after the process has run for a second.
   bool IsInDoubt(Moment now) const;
 
   // What the primary's clock shows; elsewhere an estimate of that. 0 until the
@@ -94,7 +94,9 @@ class ShardClock {
   int64_t count_ns_ = 0;
   int64_t counted_at_ns_ = 0;  // on the machine's clock
   uint64_t latest_ms_ = 0;     // of that moment
-  int64_t doubted_at_ns_ = 0;  // stale unless it is later than that moment
+  // The last turn in doubt. These two are stale unless it is after that moment.
+  int64_t doubted_at_ns_ = 0;
+  int64_t waited_ns_ = 0;
 };
 
 }  // namespace whale::replica

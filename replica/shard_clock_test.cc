@@ -102,13 +102,28 @@ TEST_F(ShardClockTest, UnconfirmedLeapCountsAsFarAsAllClocksAgree) {
     const uint64_t before_ms = clock_.MinMs(now_);
     now_.heard_ms = now_.latest_ms + agreed_ms;
     PassUnheard(60'000);
-    PassUnheard(999);
+    for (int i = 0; i < 3; ++i) PassUnheard(333);
     EXPECT_TRUE(clock_.IsInDoubt(now_));
     PassUnheard(1);
     EXPECT_FALSE(clock_.IsInDoubt(now_));
     EXPECT_EQ(clock_.NowMs(now_),
               before_ms + std::max<uint64_t>(agreed_ms, 1000));
   }
+}
+
+TEST_F(ShardClockTest, SecondStallDoesNotUseUpTheWaitForTheOtherClocks) {
+  LeadWithTtls();
+  PassUnheard(60'000);
+  PassUnheard(5000);
+  EXPECT_TRUE(clock_.IsInDoubt(now_));
+  Pass(10);
+  EXPECT_EQ(clock_.MinMs(now_), kStartMs + 65'010);
+}
+
+TEST_F(ShardClockTest, DoubtEndsAlsoIfEveryTurnStalls) {
+  LeadWithTtls();
+  for (int i = 0; i < 4; ++i) PassUnheard(5000);
+  EXPECT_FALSE(clock_.IsInDoubt(now_));
 }
 
 TEST_F(ShardClockTest, RecordEndsTheDoubtOfABackup) {
