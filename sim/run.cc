@@ -20,6 +20,7 @@
 #include "sim/checkers/updates.h"
 #include "sim/clock_faults.h"
 #include "sim/disks/old_pools.h"
+#include "sim/failover/absent_member.h"
 #include "sim/failover/false_alarms.h"
 #include "sim/failover/paused_hosts.h"
 #include "sim/final_operations.h"
@@ -433,7 +434,7 @@ bool Run::Safety() {
   if (options_.stops_servers) stop_faults_->Start();
   if (options_.upgrades) upgrades_->Start(options_.safety_ns);
   if (options_.false_alarms) false_alarms_->Start();
-  if (options_.pauses_hosts) paused_hosts_->Start();
+  if (options_.pauses_hosts) paused_hosts_->Start(options_.first_aim);
   if (options_.reorders_chains) reorderer_->Start();
   if (options_.resizes_from > 0) resizer_->Start(options_.resizes_from);
   if (options_.with_lister) lister_->Start();
@@ -661,6 +662,10 @@ Report Run::Go() {
   if (healthy || report_.result == Result::kLiveness) Check();
   if (report_.result == Result::kOk && options_.has_old_pools) {
     const std::string problem = OldPools(cluster_.get()).Run();
+    if (!problem.empty()) Fails(Result::kSafety, problem + State());
+  }
+  if (report_.result == Result::kOk && options_.recovers_at_end) {
+    const std::string problem = AbsentMember(cluster_.get()).Run();
     if (!problem.empty()) Fails(Result::kSafety, problem + State());
   }
   report_.trace_hash = world_.trace_hash();

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "sim/cluster.h"
+#include "sim/failover/paused_hosts.h"
 #include "sim/faults.h"
 #include "sim/pool_faults.h"
 #include "sim/workload.h"
@@ -54,6 +55,7 @@ struct ScenarioOptions {
   bool stops_servers = false;    // see stop_faults.h
   bool tears_writes = false;     // at the end; see pool_faults.h
   bool has_old_pools = false;    // at the end; see disks/old_pools.h
+  bool recovers_at_end = false;  // see failover/absent_member.h
   bool upgrades = false;         // see upgrades.h
   bool has_host_routes = false;  // primary::HostRoute has records to route
   bool has_long_values = false;  // many, and a client that only reads
@@ -61,6 +63,8 @@ struct ScenarioOptions {
   uint32_t resizes_from = 0;     // the lowest number of resizer.h; 0: it is off
   int second_faults = 0;         // episodes; see network/second_faults.h
   uint64_t ballast_bytes = 0;    // that are written before them
+  // Of `pauses_hosts`.
+  HostAim first_aim = HostAim::kServer;
 };
 
 ScenarioOptions DrawScenario(uint64_t seed, const Extras& forced = {});

@@ -31,14 +31,32 @@ const proto::ShardEntry* EntryOfKey(Cluster* cluster, const std::string& key) {
 
 }  // namespace
 
-void PausedHosts::Start() {
+HostAim DrawHostAim(const ClusterSetup& setup, Prng& random) {
+  using enum HostAim;
+  // If any pause of a server stops its clock, a pause of the reader's machine
+  // could make that two machines, against which nothing is promised.
+  return setup.pauses_stop_clocks
+             ? Pick(random, {kServer, kReply, kCallback, kExclusion})
+             : Pick(random, {kServer, kReader, kReader, kBoth, kBoth, kReply,
+                             kCallback, kExclusion});
+}
+
+const char* HostAimName(HostAim aim) {
+  static constexpr const char* kNames[] = {
+      "aim-at-server", "aim-at-reader",   "aim-at-both",
+      "aim-at-reply",  "aim-at-callback", "aim-at-exclusion"};
+  return kNames[static_cast<size_t>(aim)];
+}
+
+void PausedHosts::Start(HostAim first) {
+  aim_ = first;
   writer_ = workload_->AddIdleClient(/*host=*/0);
   After(100 * kMillisecond, [this] { Aim(); });
 }
 
 void PausedHosts::Stop() {
   is_stopped_ = true;
-  if (server_ == 0) return;
+  if (!are_links_cut_) return;
   Continue();
   SetLinks(/*are_cut=*/false);
 }
@@ -58,20 +76,15 @@ void PausedHosts::Aim() {
   server_ = shard->members(random_.Chance(0.7) ? 0
                                                : static_cast<int>(random_.Below(
                                                      shard->members_size())));
-  // If any pause of a server stops its clock, a pause of the reader's machine
-  // could make that two machines, against which nothing is promised.
-  host_ =
-      cluster_->setup().pauses_stop_clocks
-          ? Host::kOfServer
-          : Pick(random_, {Host::kOfServer, Host::kOfReader, Host::kOfBoth});
-  if (random_.Chance(0.25)) host_ = Host::kNone;
-  stall_ = host_ == Host::kOfServer
-               ? Pick(random_,
-                      {Stall::kNone, Stall::kBeforeVoucher, Stall::kInCallback})
-               : Stall::kNone;
-  reader_ = workload_->AddIdleClient(host_ == Host::kOfBoth ? server_ : 0);
+  // A writer without connections and a session would outlast the voucher.
+  for (const uint32_t member : shard->members()) GetAt(writer_, member);
+  Put(kSecond, [this] { BeginReading(); });
+}
+
+void PausedHosts::BeginReading() {
+  reader_ = workload_->AddIdleClient(aim_ == HostAim::kBoth ? server_ : 0);
   Read(kBusyReads, [this] {
-    if (stall_ != Stall::kBeforeVoucher) return Pause();
+    if (aim_ != HostAim::kReply) return Pause();
     After(kBeyondVoucherNs, [this] { StallBeforeVoucher(); });
   });
 }
@@ -95,11 +108,11 @@ void PausedHosts::Read(int count, const std::function<void()>& then) {
   After(kBusyReadPauseNs, [this, count, then] { Read(count - 1, then); });
 }
 
-void PausedHosts::Get() {
-  workload_->Submit(reader_,
+void PausedHosts::GetAt(size_t client, uint32_t server) {
+  workload_->Submit(client,
                     {.type = client::OperationType::kGet,
                      .key = key_,
-                     .replica = server_,
+                     .replica = server,
                      .timeout_ns = 200 * kMillisecond},
                     "", /*final_read=*/false, [](size_t) {});
 }
@@ -107,20 +120,43 @@ void PausedHosts::Get() {
 void PausedHosts::Pause() {
   World& world = cluster_->world();
   RareBranch<"fault: pause-hosts">();
-  world.Trace(absl::StrCat("fault: a paused host, aimed at server ", server_));
+  world.Trace(absl::StrCat("fault: a paused host, with the reader of server ",
+                           server_, ": ", HostAimName(aim_)));
   const auto lease_ns =
       static_cast<int64_t>(cluster_->setup().lease_us) * kMicrosecond;
   until_ns_ = world.now_ns() + 2 * lease_ns + kSecond;
   SetLinks(/*are_cut=*/true);
-  if (host_ == Host::kNone) return ReadUntilExcluded(/*looks=*/0);
+  if (aim_ == HostAim::kExclusion) {
+    // Its last reports have arrived by then.
+    After(2 * kLookAgainNs, [this] { FeignDeath(); });
+    return ReadUntilExcluded(/*looks=*/0);
+  }
   is_paused_ = true;
   ClientNode& reader = workload_->client(reader_);
   stalled_at_ns_ = reader.clock().NowNs();
-  if (stall_ != Stall::kNone) reader.PauseUntil(until_ns_);
-  if (host_ != Host::kOfReader)
+  if (aim_ == HostAim::kReply || aim_ == HostAim::kCallback)
+    reader.PauseUntil(until_ns_);
+  if (aim_ != HostAim::kReader)
     cluster_->server(server_ - 1).PauseWithClockUntil(until_ns_);
-  if (host_ != Host::kOfServer) reader.PauseWithClockUntil(until_ns_);
+  if (aim_ == HostAim::kReader || aim_ == HostAim::kBoth)
+    reader.PauseWithClockUntil(until_ns_);
   OverwriteOnceExcluded();
+}
+
+// Silence alone would take a whole lease, in which other faults mostly end the
+// epoch first.
+void PausedHosts::FeignDeath() {
+  ServerNode& server = cluster_->server(server_ - 1);
+  cluster_->coordinator().OnServerGone(server.id(), server.incarnation());
+  cluster_->set_report_filter([id = server_, process = server.incarnation()](
+                                  proto::ServerReport* report) {
+    if (report->server_id() == id) return;
+    report->clear_peer_evidence();
+    proto::PeerEvidence* evidence = report->add_peer_evidence();
+    evidence->set_server_id(id);
+    evidence->set_incarnation(process.value());
+    evidence->set_redial_failed(true);
+  });
 }
 
 bool PausedHosts::IsExcluded() const {
@@ -128,7 +164,11 @@ bool PausedHosts::IsExcluded() const {
   return shard != nullptr && !control::Contains(shard->members(), server_);
 }
 
+// An idle client's map is old, and it would first try the excluded server.
+// REQUIRES: the coordinator has a map.
 void PausedHosts::Put(int64_t timeout_ns, std::function<void()> then) {
+  workload_->client(writer_).core()->OnWatchedMap(
+      *cluster_->coordinator().map());
   const std::string name = absl::StrCat("aimed", workload_->Stamp());
   const std::string value = MakeValue(name, 0);
   workload_->Submit(writer_,
@@ -142,7 +182,7 @@ void PausedHosts::Put(int64_t timeout_ns, std::function<void()> then) {
 
 void PausedHosts::OverwriteOnceExcluded() {
   const auto read_again = [this] {
-    if (stall_ == Stall::kInCallback) {
+    if (aim_ == HostAim::kCallback) {
       // The callback begins a get, in a step that began before the stall.
       Get();
       workload_->client(reader_).clock().ReadEarlier(stalled_at_ns_);
@@ -161,40 +201,38 @@ void PausedHosts::OverwriteOnceExcluded() {
 void PausedHosts::ReadUntilExcluded(int looks) {
   if (cluster_->world().now_ns() >= until_ns_) return End();
   if (!IsExcluded()) {
-    if (looks % 8 == 0) Get();
+    if (looks % 4 == 0) Get();
     return After(kMillisecond, [this, looks] { ReadUntilExcluded(looks + 1); });
   }
   cluster_->world().Trace("fault: the coordinator's clock jumps");
   cluster_->coordinator().clock().Jump(kBeyondVoucherNs);
-  // Its first request makes the coordinator read its clock.
-  writer_ = workload_->AddIdleClient(/*host=*/0);
+  // A new client's first request makes the coordinator read its clock.
+  workload_->AddIdleClient(/*host=*/0);
   OverwriteOnceActive();
   Read(kBusyReads, [this] { End(); });
 }
 
-// The writer learns of the new epoch at once, while the voucher lasts.
 void PausedHosts::OverwriteOnceActive() {
-  if (server_ == 0) return;
+  if (!are_links_cut_) return;
   if (!IsExcluded() || !EntryOfKey(cluster_, key_)->active())
     return After(kMillisecond, [this] { OverwriteOnceActive(); });
-  workload_->client(writer_).core()->OnWatchedMap(
-      *cluster_->coordinator().map());
   Put(kSecond, [] {});
 }
 
 void PausedHosts::End() {
   SetLinks(/*are_cut=*/false);
-  server_ = 0;
+  aim_ = DrawHostAim(cluster_->setup(), random_);
   if (++faults_ < kMaxPausedHosts) After(kLookAgainNs, [this] { Aim(); });
 }
 
 void PausedHosts::Continue() {
   if (!std::exchange(is_paused_, false)) return;
-  if (host_ != Host::kOfReader) cluster_->server(server_ - 1).Resume();
+  if (aim_ != HostAim::kReader) cluster_->server(server_ - 1).Resume();
   workload_->client(reader_).Resume();
 }
 
 void PausedHosts::SetLinks(bool are_cut) {
+  are_links_cut_ = are_cut;
   SimNetwork& network = cluster_->network();
   const auto set = [&](uint32_t one, uint32_t other) {
     for (const auto& [from, to] : {std::pair(one, other), {other, one}}) {
@@ -203,7 +241,10 @@ void PausedHosts::SetLinks(bool are_cut) {
   };
   set(workload_->client(reader_).node(), kCoordinatorNode);
   set(server_, kCoordinatorNode);
-  if (host_ == Host::kNone) return;
+  if (aim_ == HostAim::kExclusion) {
+    if (!are_cut) cluster_->set_report_filter(nullptr);
+    return;
+  }
   for (uint32_t other = 1; other <= cluster_->server_count(); ++other) {
     if (other != server_) set(server_, other);
   }
