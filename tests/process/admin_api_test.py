@@ -100,6 +100,15 @@ class AdminApiTest(TestCase):
         policy.mirrors = 2
         update(policy)
         wait_for("the policy", lambda: self.shards()[0].policy == policy)
+        for confirms_reads in False, True:
+            services.AdminStub(self.channel).UpdatePolicy(pb.SetPolicyRequest(
+                policy=pb.Policy(confirms_reads=confirms_reads), fields=["confirms_reads"],
+                shards=[0]), metadata=bearer("admin"))
+            policy.ClearField("confirms_reads")
+            if not confirms_reads:
+                update(policy)
+        with self.assertRaisesRegex(grpc.RpcError, "clear policy.confirms_reads"):
+            update(policy)
 
     def test_a_callers_text_stays_within_its_field_of_the_log(self):
         self.cluster.start(1, 2, 3)
