@@ -147,7 +147,10 @@ class ToolsTest(TestCase):
         self.assertEqual(json.loads(result.stdout)["lost_volumes"], ["broken"])
         self.assertIn(b"does not have volume broken", result.stderr)
 
-        new = self.cluster()
+        new, mixed = self.cluster(), self.work / "mixed"
+        run("cp", "-a", backups, mixed)
+        new.tool("backup", mixed, "--full-every", "7d", code=2)
+        self.assertIn(b"without its lost volumes", new.tool("restore", mixed, code=2).stderr)
         self.assertIn(b"does not have volume broken",
                       new.tool("restore", backups, "--allow-lower-versions").stderr)
         self.assertEqual(self.exported(new, "intact"), IMAGE)
