@@ -165,5 +165,34 @@ TEST_F(StoreTest, DiscardedRemainsDoNotComeBack) {
   EXPECT_EQ(cluster_->Failure(), "");
 }
 
+TEST_F(StoreTest, UnreachablePrimaryCommitsNothingInAShardThatWasDeclaredLost) {
+  FormOneShard();
+  const auto members = cluster_->coordinator().map()->shards(0).members();
+  const uint32_t cut_off[] = {members[0], members[1], client_->node()};
+  for (const uint32_t node : cut_off) {
+    cluster_->network().CutLink(node, kCoordinatorNode);
+    cluster_->network().CutLink(kCoordinatorNode, node);
+  }
+  Run(3 * kSecond);
+  ASSERT_TRUE(Put("key", "still served").ok());
+  proto::DeclareLostRequest request;
+  request.set_whole_shard(true);
+  request.set_discard_remains(true);
+  ASSERT_TRUE(cluster_->coordinator().DeclareLost(request));
+  Run(kSecond);
+  ASSERT_TRUE(cluster_->coordinator().map()->shards(0).active());
+  EXPECT_FALSE(Put("key", "too late").ok());
+
+  for (const uint32_t node : cut_off) {
+    cluster_->network().HealLink(node, kCoordinatorNode);
+    cluster_->network().HealLink(kCoordinatorNode, node);
+  }
+  Run(kSecond);
+  AwaitWhole();
+  client_ = cluster_->AddClient();
+  ExpectEverywhere("key", "absent");
+  EXPECT_EQ(cluster_->Failure(), "");
+}
+
 }  // namespace
 }  // namespace whale::sim::store_test

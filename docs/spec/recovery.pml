@@ -4,8 +4,9 @@
    One shard on three servers, of which Q must take part in a change and in a
    write. A log is an epoch and a length. The shard may be declared lost. The
    store is lost, with any pools; the others decide how the shard continues. A
-   volume has stored the mark at some moment. Every other #ifdef is a rule
-   broken on purpose. */
+   volume has stored the mark at some moment. A server that is left out may
+   still run as the primary of its epoch. Every other #ifdef is a rule broken on
+   purpose. */
 #define N 3
 #ifndef Q
 #define Q 2
@@ -20,6 +21,7 @@
 
 /* The pools. */
 byte epoch[N], has[N], kept_mark[N];
+byte writers[N]; /* the servers whose writes land in this pool */
 /* The store. */
 byte members = 7, stored_epoch = 1, lost_epoch, base;
 #define MARK (base + lost_epoch)
@@ -29,6 +31,27 @@ bit volume_has_lost;
 byte changes, recoveries;
 bit declared;
 byte r, set, newest, longest, known;
+
+/* The servers of `set` end their epochs, and revoke those that are not in
+   `set`. A change knows them from its stored configuration, but a rebuilt or
+   emptied one lists only `set`. */
+#ifdef RECOVERY_REVOKES_LISTED
+#define ABSENT_AT_RECOVERY 0
+#else
+#define ABSENT_AT_RECOVERY (7 & ~set)
+#endif
+#ifdef EMPTYING_REVOKES_LISTED
+#define ABSENT_AT_EMPTYING 0
+#else
+#define ABSENT_AT_EMPTYING (7 & ~set)
+#endif
+inline seal(revoked) {
+  EACH {
+    if
+    :: IN(r, set & members) -> writers[r] = writers[r] & ~set & ~(revoked)
+    :: else -> writers[r] = 0 /* a learner revokes everybody */
+    fi }
+}
 
 /* The servers of `members` begin `stored_epoch` with a log of this length. */
 inline adopt(length) {
@@ -40,6 +63,9 @@ inline adopt(length) {
   EACH {
     if
     :: IN(r, members) ->
+       /* No primary of an earlier epoch can write into the new log. */
+       assert(writers[r] == 0);
+       writers[r] = members;
        epoch[r] = stored_epoch; has[r] = length;
 #ifdef MARK_AFTER_ADOPTION
        if :: kept_mark[r] = MARK :: skip fi
@@ -79,6 +105,7 @@ inline recover() {
 #endif
   /* One pool of three and the store are no loss. */
   assert(Q < 2 || COUNT(set) < 2 || MARK == highest_mark);
+  seal(ABSENT_AT_RECOVERY);
   members = 7;
   adopt(longest);
   newest = 0; longest = 0; known = 0
@@ -95,12 +122,20 @@ active proctype World() {
        select(set : 1 .. 7);
        if
        :: COUNT(set & members) >= Q ->
-          changes++; stored_epoch++; members = set; adopt(acknowledged)
+          changes++; stored_epoch++; seal(members & ~set);
+          members = set; adopt(acknowledged)
        :: else
        fi;
        set = 0 }
   :: atomic { !declared && acknowledged > 0 ->
-       declared = 1; stored_epoch++; lost_epoch = stored_epoch; adopt(0) }
+       select(set : 1 .. 7);
+       if
+       :: COUNT(set) >= Q ->
+          declared = 1; stored_epoch++; lost_epoch = stored_epoch;
+          seal(ABSENT_AT_EMPTYING); members = set; adopt(0)
+       :: else
+       fi;
+       set = 0 }
   :: d_step { volume_mark = MARK; volume_has_lost = 0 } /* a new volume */
   :: atomic { recoveries < RECOVERIES ->
        recoveries++; select(set : 1 .. 7); recover(); set = 0 }

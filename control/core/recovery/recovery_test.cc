@@ -215,6 +215,44 @@ TEST_F(Recovery, AbsentServerNeedsConsentAndTheEndOfAnyLease) {
   EXPECT_THAT(cluster_.entry(0).members(), UnorderedElementsAre(1, 2, 3));
 }
 
+// Server 1 was the primary, and its process may still run.
+class RecoveryWithoutPrimary : public Recovery {
+ protected:
+  RecoveryWithoutPrimary() {
+    cluster_.Kill(1);
+    cluster_.PutStoreBack(std::nullopt);
+    cluster_.Rounds(40);
+  }
+  // The change then stays at its seal, because server 3 does not reply.
+  void RecoverUpToTheSeal() {
+    cluster_.server(3).deaf = true;
+    ASSERT_TRUE(Recover(/*accept_loss=*/true).value().stored());
+    ASSERT_EQ(cluster_.directive(2, 0).step(), proto::STEP_SEAL);
+  }
+};
+
+TEST_F(RecoveryWithoutPrimary, NextCoordinatorRevokesItToo) {
+  RecoverUpToTheSeal();
+  EXPECT_THAT(cluster_.directive(2, 0).revoke(), UnorderedElementsAre(1, 3));
+  const uint64_t epoch = cluster_.directive(2, 0).epoch();
+  cluster_.RestartCoordinator();
+  for (int i = 0; i < 20; ++i) {
+    cluster_.Rounds(1);
+    const proto::ShardDirective directive = cluster_.directive(2, 0);
+    if (directive.epoch() > epoch && directive.step() == proto::STEP_SEAL)
+      break;
+  }
+  EXPECT_GT(cluster_.directive(2, 0).epoch(), epoch);
+  EXPECT_THAT(cluster_.directive(2, 0).revoke(), UnorderedElementsAre(1, 3));
+}
+
+TEST_F(RecoveryWithoutPrimary, ItIsRevokedAlthoughANewServerHasItsId) {
+  cluster_.LosePool(1);
+  cluster_.Rounds(2);
+  RecoverUpToTheSeal();
+  EXPECT_THAT(cluster_.directive(2, 0).revoke(), UnorderedElementsAre(1, 3));
+}
+
 TEST_F(Recovery, ShardThatNoPoolHasDoesNotServeEmpty) {
   KillAll();
   cluster_.PutStoreBack(std::nullopt);
