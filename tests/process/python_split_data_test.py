@@ -18,6 +18,7 @@ from pathlib import Path
 import redis
 import whale
 from counting_load import COORDINATOR, SERVERS, WHALE, LoadTest, sample_or_full, wait_for
+from support.processes import pause
 
 SAMPLE = Path(__file__).resolve().parent.parent / "releases" / "samples" / "format11.tar.xz"
 STEPS = ("copy", "name", "give_up", "finish", "take_over", "drop")
@@ -30,6 +31,14 @@ def contents(lines):
     records = [json.loads(line) for line in lines.splitlines()]
     return sorted(json.dumps(record, sort_keys=True) for record in records
                   if not record.get("ttl_ms"))
+
+
+def has_open_file(pid, part):
+    """Also finds a file that has no name yet, by the name of its directory."""
+    try:
+        return any(part in os.readlink(link) for link in Path(f"/proc/{pid}/fd").iterdir())
+    except FileNotFoundError:  # the process has just closed a file
+        return False
 
 
 class SplitDataTest(LoadTest):
@@ -119,15 +128,15 @@ class SplitDataTest(LoadTest):
         with whale.connect(self.cluster.address, timeout=60) as client:
             for i in range(300):
                 client.put(b"key/%d" % i, b"value")
-        # The backup knows of three shards, and waits for the first.
-        servers = [self.cluster.processes[server] for server in SERVERS]
-        for server in servers:
-            server.send_signal(signal.SIGSTOP)
+        self.cluster.pause(*SERVERS)
+        # While the shards count as active, the backup would first wait for a restore's receipt.
+        wait_for("the outage", lambda: not any(
+            shard["active"] for shard in self.cluster.status()["shards"]))
         backup = self.start("backup", "--json", self.directory / "backups")
-        wait_for("the backup", (self.directory / "backups" / "unfinished-backup").exists)
-        backup.send_signal(signal.SIGSTOP)
-        for server in servers:
-            server.send_signal(signal.SIGCONT)
+        # With its first file open, the backup knows of three shards, and waits for the first.
+        wait_for("the backup", lambda: has_open_file(backup.pid, "unfinished-backup/"))
+        pause(backup.pid)
+        self.cluster.resume(*SERVERS)
         self.split(4, "--wait")
         backup.send_signal(signal.SIGCONT)
         self.assertEqual(json.loads(backup.communicate()[0])["shards"], 4)
