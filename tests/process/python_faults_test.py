@@ -152,10 +152,11 @@ class WaitingShardTest(ClusterTest):
         watch = retry(hasty.watch)
         self.cluster.tool("admin", "set-policy", "--shards", "0", "--min-replicas", "3", "--wait")
         self.cluster.kill(3)
-        # On a busy machine, a hasty get may time out while the shard still serves.
         wait_for("shard 0 to stop", lambda: not self.cluster.status()["shards"][0]["active"])
-        self.assertRaises(STALLS, wait_for, "shard 0 to wait",
-                          lambda: hasty.get(keys[0]) is None)
+        # On one machine, the primary keeps its lease, so a client with an older map may read on.
+        # A write always waits, and so do the gets of a new client.
+        self.assertRaises(STALLS, hasty.put, keys[0], "late")
+        self.client = self.connect(60)
 
         with ThreadPoolExecutor(8) as pool:
             stalled = [pool.submit(self.client.get, keys[0]) for _ in range(7)]
