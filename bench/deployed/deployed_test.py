@@ -45,11 +45,11 @@ class DeployedTest(unittest.TestCase):
 
     def test_each_protocol_checks_replies(self):
         lab, memory, disk = self.lab, stores.Conditions(), stores.Conditions(on_disk=True)
-        whale = stores.Whale(lab, memory, shards=1, pool_mib=96)
+        whale = stores.Whale(lab, memory, pool_mib=96)
         for name, start in (("sdk", lambda: whale), ("gateway", whale.gateway),
                             ("valkey", lambda: stores.valkey(lab, disk)),
                             ("etcd", lambda: stores.etcd(lab, memory)),
-                            ("floor", lambda: stores.floor(lab, disk, SHAPE.value_bytes))):
+                            ("floor", lambda: stores.floor(lab, disk, SHAPE.value_bytes, 2))):
             with self.subTest(name):
                 clients = Clients(lab, start(), SHAPE)
                 plan = {"first_key": clients.store.keys - 7, "keys": 10, "operations": 10,

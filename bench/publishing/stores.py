@@ -39,7 +39,7 @@ class Store:
     endpoint: dict[str, object]  # for the driver, whose --help lists the fields
     network: Optional[Network] = None
     disks: Sequence[Disk] = ()  # of hosts 1, 2, .., if they are imitated
-    leader: int = 1  # the host of `endpoint`
+    leader: int = 1  # the host that takes the writes; with several shards, those of shard 0
     ports: Sequence[int] = ()  # of hosts 1, 2, .., if each takes all requests
     keys: int = field(default=0, init=False)  # that the driver has loaded
 
@@ -70,18 +70,21 @@ def _endpoint(role: str, port: int, access: Optional[Path], **more: object) -> d
 
 
 class Whale(Store):
-    """Default flags, except for shards and the pools' size. `flags` are the coordinator's."""
+    """Default flags, except for the pools' size. `flags` are the coordinator's.
 
-    def __init__(self, lab: Lab, conditions: Conditions, *flags: str, shards: int = 3,
+    Over TCP, each server has its own boot id, so it treats all clients and gateways as being on
+    another host."""
+
+    def __init__(self, lab: Lab, conditions: Conditions, *flags: str, shards: Optional[int] = None,
                  pool_mib: int = POOL_MIB, fabric: str = "tcp",
                  server_flags: Sequence[str] = ()) -> None:
         network, access = _network(lab, conditions), _access(lab, conditions)
         cluster = self.cluster = lab.enter(Cluster(
-            lab.whale, lab.directory(conditions.on_disk), lab.ports(), shards))
+            lab.whale, lab.directory(conditions.on_disk), lab.ports()))
         cluster.domain = "disk" if conditions.on_disk else "shm"
-        cluster.coordinator_flags += ["--replicas", str(conditions.replicas), *flags]
-        cluster.server_flags = ["--shards", str(shards), "--pool-bytes", f"{pool_mib}MiB",
-                                *server_flags]
+        shard_flags = ["--shards", str(shards)] if shards else []
+        cluster.coordinator_flags = [*shard_flags, "--replicas", str(conditions.replicas), *flags]
+        cluster.server_flags = [*shard_flags, "--pool-bytes", f"{pool_mib}MiB", *server_flags]
         if lab.quick:  # which must also work on a busy machine
             cluster.coordinator_flags += ["--failover", "lease"]
         else:
@@ -103,6 +106,12 @@ class Whale(Store):
                          _endpoint("sdk", cluster.port, access, token=token), network, disks)
         self.access = access
         self._epochs = self._read_epochs()
+        self.leader = self.primaries()[0]
+
+    def primaries(self) -> list[int]:
+        """The servers that are the primary of a shard, beginning with that of shard 0."""
+        return list(dict.fromkeys(shard["replicas"][0]["server"]
+                                  for shard in self.cluster.status()["shards"]))
 
     def _read_epochs(self) -> list[int]:
         return [shard["epoch"] for shard in self.cluster.status()["shards"]]
@@ -121,9 +130,7 @@ class Whale(Store):
     def gateway(self, *flags: str, number: int = 1) -> Store:
         port = self.cluster.port + number
         tls = ["--tls", *tls_flags(self.access)] if self.access else []
-        # With several shards, an MGET or MULTI of random keys cannot be atomic.
-        gateway = self.cluster.start_gateway(port, "--timeout", "50s", "--cross-group", "allow",
-                                             *tls, *flags)
+        gateway = self.cluster.start_gateway(port, "--timeout", "50s", *tls, *flags)
         return Store(self.conditions, [*self.servers, gateway],
                      {**self.endpoint, "role": "resp", "port": port})
 
@@ -162,8 +169,9 @@ def etcd(lab: Lab, conditions: Conditions) -> Store:
                  network, disks, leader + 1, servers.ports)
 
 
-def floor(lab: Lab, conditions: Conditions, value_bytes: int) -> Store:
-    """No store, but the I/O of one with three primaries. Its gets return `value_bytes`."""
+def floor(lab: Lab, conditions: Conditions, value_bytes: int, primaries: int) -> Store:
+    """No store, but the I/O of one with so many primaries. Its gets return `value_bytes`."""
+    assert 1 <= primaries <= len(SERVERS)
     assert conditions.tls and conditions.replicas == len(SERVERS) and not conditions.mbit
     access, files, port = lab.access(), lab.directory(conditions.on_disk), lab.ports()
     processes = lab.processes()
@@ -174,4 +182,4 @@ def floor(lab: Lab, conditions: Conditions, value_bytes: int) -> Store:
                       earlier_peers=list(range(port, port + n)),
                       file=str(files / str(n)) if conditions.on_disk else "")
     return Store(conditions, list(processes.named.values()),
-                 _endpoint("spread", port, access, servers=len(SERVERS)))
+                 _endpoint("spread", port, access, servers=primaries))

@@ -21,7 +21,7 @@ HEADLINE_GROUPS = {
             "The primary's host is lost, along with the leading coordinator and etcd's leader"},
     "**Write throughput as a fraction of the network link's speed** (higher is better)": {
         "puts of 64 KiB on a full link: share of it for new values":
-            "Puts of 64 KiB that saturate a slow link, one shard"},
+            "Puts of 64 KiB in memory that saturate a slow link"},
     "**Mean latency in ms across three emulated zones**, on disk (lower is better)": {
         "three zones, on disk: YCSB A, ms": "YCSB A (50 % updates)",
         "the same for B (95 % are reads)": "YCSB B (95 % reads)"},
@@ -71,8 +71,7 @@ BY_MARKER = {
     "ycsb": {
         "in memory, no TLS": "clients", "operations/s": "workload",
         "1 client, 32 in flight": "1 client with 32 requests in flight",
-        **{store: f"{store}, operations/s" for store in ("Whale", "Valkey", "etcd")},
-        "`--primaries-on 1` to Valkey": "Whale with `--primaries-on 1` ÷ Valkey"},
+        **{store: f"{store}, operations/s" for store in ("Whale", "Valkey", "etcd")}},
     "zones": {"": "storage", "YCSB": "workload"},
     "zones-idle": {"idle, kB/s between zones": "traffic between zones while idle, kB/s"},
     "ycsb_java": {
@@ -87,8 +86,6 @@ BY_MARKER = {
     "one_connection": {
         "ms for 1,000 keys": "commands for 1,000 keys",
         "Whale": "Whale, ms", "Valkey": "Valkey, ms",
-        "without key tags": "Whale without key tags, ms",
-        "with the default order": "Whale with the default pipeline order, ms",
         "Whale to its `SET`s": "Whale ÷ Whale's time for plain `SET`s",
         "a limiter's script, 64 at a time": "a rate limiter's script, 64 calls at a time",
         "that `MULTI` with `--bulk-multi`": "`SET`, all in one `MULTI`, with `--bulk-multi`"},

@@ -39,7 +39,8 @@ def rows(lab: Lab) -> Iterator[Row]:
         group = {f"in memory, 1 client, {IN_FLIGHT} in flight, no TLS": f"{replicas} replicas"}
         with lab.scope():
             stores = {"Whale, 1 shard": Whale(lab, conditions, shards=1),
-                      "Whale, 3 shards": Whale(lab, conditions), "Valkey": valkey(lab, conditions)}
+                      "Whale, 3 shards": Whale(lab, conditions, shards=3),
+                      "Valkey": valkey(lab, conditions)}
             for column, size in X_OF_COLUMN.items():
                 shares = lab.alternate(f"{column}, {replicas} replicas", {
                     name: partial(utilization, lab, store, size, seconds=2)

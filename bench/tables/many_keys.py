@@ -19,7 +19,9 @@ KEY = "key:__rand_int__"
 # The keys of one command, the commands in flight, and the command.
 COMMANDS = {f"`MGET` of {BATCH} keys": (BATCH, 1, ["MGET"] + [KEY] * BATCH),
             "`GET`, `-P 16`": (1, 16, ["GET", KEY]),
-            "`SET`, `-P 16`, for which Valkey waits for no replica": (1, 16, ["SET", KEY, VALUE])}
+            "`SET`, `-P 16`, for which Valkey waits for no replica": (1, 16, ["SET", KEY, VALUE]),
+            "`MSET` of 10 keys (Valkey waits for no replica), in pipelines of 16":
+                (10, 16, ["MSET"] + [KEY, VALUE] * 10)}
 CLIENTS = 50
 # The number of hashes and of sets, by their elements.
 COLLECTIONS = {10: 2000, 1000: 1, 50_000: 1}

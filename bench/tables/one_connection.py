@@ -13,7 +13,7 @@ from support.processes import DEADLINE_SECONDS, Failure
 
 PAGES = {"one_connection": "docs/evaluation/benchmarks.md"}
 TURNS, REQUESTS, IN_FLIGHT = 16, 1000, 64
-UNTAGGED, BARRIERS = "without key tags", "with the default order"
+SHARDED, BY_GROUP = "three shards, ms", "three shards with `--pipeline-order group`, ms"
 SETS, BULK = "`SET`", "that `MULTI` with `--bulk-multi`"
 HIT = ("redis.call('set', KEYS[1], 0, 'ex', 600, 'nx') "
        "local n = redis.call('incr', KEYS[1]) redis.call('pttl', KEYS[1]) return n")
@@ -61,12 +61,14 @@ def milliseconds(store: Store, pipelines: list[Pipeline]) -> float:
 
 def rows(lab: Lab) -> Iterator[Row]:
     conditions = Conditions(on_disk=True, tls=False)
-    tagged, untagged = Whale(lab, conditions), Whale(lab, conditions, "--key-tags=false")
+    whale, sharded = Whale(lab, conditions), Whale(lab, conditions, shards=3)
+    default = whale.gateway()
 
     def gateways(number: int, *flags: str) -> dict[str, Store]:
-        return {"Whale": tagged.gateway("--pipeline-order", "group", *flags, number=number),
-                UNTAGGED: untagged.gateway("--pipeline-order", "group", *flags, number=number),
-                BARRIERS: tagged.gateway(*flags, number=number + 1)}
+        # With several shards, the MULTI has keys of many groups, and would be refused.
+        flags += ("--cross-group", "allow")
+        return {"Whale": default, SHARDED: sharded.gateway(*flags, number=number),
+                BY_GROUP: sharded.gateway("--pipeline-order", "group", *flags, number=number + 1)}
 
     plain, bulk, rivals = gateways(1), gateways(3, "--bulk-multi", "17"), valkeys(lab, conditions)
     by_title = loads(lab.size(REQUESTS, 20))
@@ -82,5 +84,5 @@ def rows(lab: Lab) -> Iterator[Row]:
             **{name: Median(own) for name, own in times.items()},
             "Whale to its `SET`s": Ratio(times["Whale"], sets),
             "Whale to Valkey": Ratio(times["Whale"], times["Valkey"], title, lower_wins=True)})
-    for store in tagged, untagged, *plain.values(), *bulk.values(), *rivals.values():
+    for store in whale, sharded, *plain.values(), *bulk.values(), *rivals.values():
         store.check()

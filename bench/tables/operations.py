@@ -1,5 +1,4 @@
 """A graceful restart, a split, an idle cluster, and the bytes that a put writes to disk."""
-import itertools
 import re
 import time
 from pathlib import Path
@@ -42,11 +41,11 @@ def longest_wait_ms(whale: Whale, during: Callable[[], object]) -> float:
 
 
 def restarts(lab: Lab) -> Iterator[Row]:
-    whale, servers = Whale(lab, PLAIN), itertools.cycle(SERVERS)
+    whale = Whale(lab, PLAIN)
     load_keys(lab, whale, lab.size(100_000, 100))
 
     def restart() -> None:
-        whale.cluster.stop(server := next(servers))
+        whale.cluster.stop(server := whale.primaries()[0])
         whale.cluster.start(server)
         whale.cluster.wait_until_served_by(*SERVERS)
     yield row("a server shuts down gracefully, and rejoins", "longest pause of writes, ms",

@@ -16,8 +16,8 @@ def rows(lab: Lab) -> Iterator[Row]:
     whale = partial(Whale, lab, Conditions())
     default = Clients(lab, whale(), shape)
     for title, start in {
-            "`--primaries-on 1`": partial(whale, "--primaries-on", "1"),
-            "`--shards 1`": partial(whale, shards=1),
+            "`--shards 3`": partial(whale, shards=3),
+            "`--shards 3 --primaries-on 1`": partial(whale, "--primaries-on", "1", shards=3),
             "`--reads confirmed`": partial(whale, "--reads", "confirmed"),
             "`--spin 0`": partial(whale, server_flags=("--spin", "0")),
             "no TLS": partial(Whale, lab, Conditions(tls=False)),

@@ -32,10 +32,10 @@ def rows(lab: Lab) -> Iterator[Row]:
     for plot, conditions in PLACES.items():
         curves: dict[str, dict[int, list[Turn]]] = {}
         with lab.scope():
-            crowds = connect(lab, {
-                "Whale": Whale(lab, conditions), **valkeys(lab, conditions),
-                "etcd": etcd(lab, conditions),
-                "forwarder": floor(lab, conditions, shape.value_bytes)}, shape)
+            whale = Whale(lab, conditions)
+            forwarder = floor(lab, conditions, shape.value_bytes, len(whale.primaries()))
+            crowds = connect(lab, {"Whale": whale, **valkeys(lab, conditions),
+                                   "etcd": etcd(lab, conditions), "forwarder": forwarder}, shape)
             for rate, percents in PERCENTS.items():
                 # A queue needs long turns to grow.
                 turns = compete(lab, crowds, "put", 4, seconds=1 if percents else 0.25, rate=rate)

@@ -12,7 +12,6 @@ PAGES = {"ycsb": "docs/evaluation/benchmarks.md", "headline": "README.md"}
 HEADLINES = {"a": "half are updates", "c": "only reads"}
 TURNS, TURN_SECONDS, WARM_UP_MS = 16, 0.2, 100
 INDEPENDENT, PIPELINED = Shape(clients=16), Shape(clients=1, depth=32)
-ONE_PRIMARY = "`--primaries-on 1`"  # which is the shape of Valkey
 
 
 def rate_of(lab: Lab, store: Store, shape: Shape, phase: str, workload: str,
@@ -39,9 +38,7 @@ def compare(lab: Lab, stores: dict[str, Store], shape: Shape, workload: str) -> 
     yield Row({"in memory, no TLS": str(shape), "operations/s": workload.upper()}, {
         **{name: Median(rates[name]) for name in ("Whale", "Valkey", "etcd")},
         **{f"Whale to {name}": Ratio(rates["Whale"], rates[name], f"{title}, against {name}")
-           for name in ("Valkey", "etcd")},
-        f"{ONE_PRIMARY} to Valkey": Ratio(rates[ONE_PRIMARY], rates["Valkey"],
-                                          f"{title}, with {ONE_PRIMARY}")})
+           for name in ("Valkey", "etcd")}})
 
 
 def rows(lab: Lab) -> Iterator[Row]:
@@ -51,7 +48,6 @@ def rows(lab: Lab) -> Iterator[Row]:
     for shape, workloads in (INDEPENDENT, "abcdfe"), (PIPELINED, "abcdf"):
         with lab.scope():
             stores = {"Whale": Whale(lab, conditions), **valkeys(lab, conditions),
-                      ONE_PRIMARY: Whale(lab, conditions, "--primaries-on", "1"),
                       "etcd": etcd(lab, conditions)}
             for store in stores.values():
                 rate_of(lab, store, PIPELINED, "load", "e")
