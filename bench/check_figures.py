@@ -15,7 +15,7 @@ from publishing.pages import Manual
 from publishing.rows import Exact, Median, Row, Saved, summarize
 from publishing.simulator import Simulator
 from support.processes import Failure, run
-from tables import authors, matrix, replication, simulated
+from tables import authors, hot_spells, matrix, replication, simulated
 from tables.mirror import METHODS
 
 TOLERANCE = 0.03
@@ -49,6 +49,10 @@ def of_authors(lab: Lab) -> Iterator[Row]:
     yield Row({"experiment": group, "load": name}, {"whale": Exact([rate], [0])})
 
 
+def of_hot_spells(lab: Lab) -> Iterator[Row]:
+    yield hot_spells.row(Simulator(lab), hot_spells.ALTERNATING)
+
+
 def of_simulated(lab: Lab) -> Iterator[Row]:
     yield from simulated.durabilities(lab)
     yield next(simulated.large_clusters(lab))
@@ -80,7 +84,8 @@ def main() -> int:
     lab = Lab(parser.parse_args().build.resolve())
     stale = 0
     for table, sample in (("matrix", of_matrix), ("replication", of_replication),
-                          ("authors", of_authors), ("simulated", of_simulated)):
+                          ("authors", of_authors), ("simulated", of_simulated),
+                          ("hot_spells", of_hot_spells)):
         saved = numbers_by_cell((Manual(ROOT).results(table) or {}).get("rows", []))
         for cell, measured in numbers_by_cell(summarize(table, sample(lab))).items():
             is_right = agrees(saved.get(cell, []), measured)

@@ -22,7 +22,7 @@ from publishing.rows import (LatencyContest, Median, Note, Percentile, Ratio, Ro
 from publishing.simulator import Case, Simulator
 from publishing.wording import BY_MARKER, HEADLINE_GROUPS
 from support.processes import Failure
-from tables import NAMES
+from tables import NAMES, breadth
 from tables.replication import RATE, Cell
 
 PAGES = ROOT / "README.md", *ROOT.glob("docs/**/*.md")
@@ -214,6 +214,9 @@ class FiguresTest(unittest.TestCase):
                        for turns in ((5, 11, 12), (10, 10, 10)))
         self.assertNotIn("lost", LatencyContest(ours, [rival], "p50").summarize())
 
+    def test_a_tiny_ratio_does_not_read_as_zero(self):
+        self.assertEqual(cell(Ratio([22], [10_000]).summarize()), "0.0022 (0.0022–0.0022)")
+
     def test_the_readme_says_who_wins(self):
         for ours, lower_wins, text in ((50, True, "0.50 (0.50–0.50), Whale wins"),
                                        (50, False, "0.50 (0.50–0.50), Valkey wins"),
@@ -258,6 +261,18 @@ class FiguresTest(unittest.TestCase):
                                    (low, [low, high], None), (overloaded, [overloaded], None),
                                    (few, [low], None), (high, [few], None)):
             self.assertEqual(LatencyContest(ours, rivals, "p50").summarize().get("lost"), lost)
+
+    def test_the_losses_have_the_worst_row_of_each_feature_that_loses(self):
+        def losses(*rows):
+            return [tuple(row.labels.values()) for row in breadth.losses([
+                Row({"feature": feature, "interface": interface},
+                    {breadth.RATIO: Ratio(ours, [10] * 3, "rate")})
+                for feature, interface, ours in rows])]
+
+        won, tied = ("put", "C++", [20] * 3), ("scan", "C++", [1, 2, 30])
+        self.assertEqual(losses(won, tied, ("get", "C++", [8] * 3), ("get", "Java", [5] * 3),
+                                ("put", "Java", [3] * 3)), [("put", "Java"), ("get", "Java")])
+        self.assertEqual(losses(won, tied), [("none",)])
 
     def test_curves_of_one_system_differ_in_all_but_color(self):
         for system in "Whale", "Valkey":

@@ -10,6 +10,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from publish import ROOT  # noqa: E402
+from breadth import drivers  # noqa: E402
+from breadth.contents import Contents, State  # noqa: E402
 from publishing import stores  # noqa: E402
 from publishing.lab import Lab  # noqa: E402
 from publishing.loads import Clients, Shape  # noqa: E402
@@ -59,6 +61,20 @@ class DeployedTest(unittest.TestCase):
                                  (10, 0) if name == "floor" else (7, 3))
                 if name != "floor":
                     self.assertRaisesRegex(Failure, "3 gets have", clients.turn, "get", **plan)
+
+    def test_the_jobs_of_the_features_check_their_results(self):
+        lab, data = self.lab, drivers.Input(keys=4, batch=2)
+        whale = stores.Whale(lab, stores.Conditions(tls=False), pool_mib=96)
+        gateway = whale.gateway("--allow-flush")
+        contents = Contents(lab, gateway)
+        contents.prepare(State.VALUES, data)
+        for store in whale, gateway:
+            run_job = drivers.start_driver(lab, drivers.CPP, store)
+            self.assertGreater(run_job("get_many", data), 0)
+            with self.assertRaisesRegex(Failure, "a reply is wrong"):
+                run_job("get_many", drivers.Input(keys=4, batch=2, value_bytes=99))
+        contents.check(State.VALUES, data)
+        self.assertRaisesRegex(Failure, "EXISTS k:0+ got", contents.check, State.ABSENT, data)
 
     def test_pools_that_are_not_cleaned_are_refused(self):
         pools = Pools(self.lab, 96, SHAPE.value_bytes)

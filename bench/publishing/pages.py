@@ -27,7 +27,7 @@ def cell(figure: Saved) -> str:
         return ", ".join(f"{value:.{decimals}f}"
                          for value, decimals in zip(figure["values"], figure["decimals"]))
     if "quartiles" in figure:
-        digits = 2 if figure["value"] < 10 else 1
+        digits = 4 if figure["value"] < 0.01 else 2 if figure["value"] < 10 else 1
         spread = " ({1:.{0}f}–{2:.{0}f})".format(digits, *figure["quartiles"])
         return f"{figure['value']:.{digits}f}{spread}" + ", tie" * is_tie(figure["quartiles"])
     if "range" in figure:

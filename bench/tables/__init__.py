@@ -9,4 +9,5 @@ Tables that name the same marker of a page share it.
 NAMES = ("deployed", "ycsb", "many_keys", "failover", "control", "options", "threads", "values",
          "writers", "rates", "full_pools", "operations", "links", "link_cases", "real", "volumes",
          "nbd", "mirror", "vm_checkpoints", "ycsb_java", "one_connection", "sizes", "simulated",
-         "zones", "here", "matrix", "replication", "authors")
+         "zones", "here", "matrix", "replication", "authors", "hot_spells", "breadth",
+         "new_clients")
