@@ -41,6 +41,14 @@ void BatchRequest::Write(const Operation& operation) {
   member_bytes_ += logstore::RecordBytes(operation.key.size(), value.size());
 }
 
+void BatchRequest::Clear() {
+  bytes_.clear();
+  offsets_.clear();
+  member_bytes_ = 0;
+  counted_bytes_ = wire::kBatchOverheadBytes;
+  status_ = absl::OkStatus();
+}
+
 void BatchRequest::Add(const wire::BatchEntry& entry, std::string_view key,
                        std::string_view value) {
   if (key.empty() || key.size() > kMaxKeyBytes) {

@@ -29,6 +29,8 @@ class BatchRequest {
   void Refuse(const char* why) {
     status_.Update(absl::InvalidArgumentError(why));
   }
+  // Makes the batch empty, and keeps its memory.
+  void Clear();
 
   // The first limit that was broken.
   absl::Status status() const;

@@ -7,23 +7,28 @@ namespace {
 
 constexpr char kOutcomePayload[] = "whale/write-outcome";
 constexpr char kAppliedText[] = "applied";
+constexpr char kNotAppliedText[] = "not applied";
 
 }  // namespace
 
 absl::Status client::WithOutcome(WriteOutcome outcome, absl::Status status) {
-  if (outcome != WriteOutcome::kUnknown) {
-    status.SetPayload(
-        kOutcomePayload,
-        absl::Cord(outcome == WriteOutcome::kApplied ? kAppliedText
-                                                     : "not applied"));
-  }
+  status.SetPayload(
+      kOutcomePayload,
+      absl::Cord(outcome == WriteOutcome::kApplied      ? kAppliedText
+                 : outcome == WriteOutcome::kNotApplied ? kNotAppliedText
+                                                        : "unknown"));
   return status;
 }
 
 WriteOutcome WriteOutcomeOf(const absl::Status& status) {
+  if (status.ok()) return WriteOutcome::kApplied;
+  // A write of many keys has the code of one failure, whatever the others did.
+  if (const auto payload = status.GetPayload(kOutcomePayload)) {
+    if (*payload == kAppliedText) return WriteOutcome::kApplied;
+    return *payload == kNotAppliedText ? WriteOutcome::kNotApplied
+                                       : WriteOutcome::kUnknown;
+  }
   switch (status.code()) {
-    case absl::StatusCode::kOk:
-      return WriteOutcome::kApplied;
     case absl::StatusCode::kFailedPrecondition:
     case absl::StatusCode::kInvalidArgument:
     case absl::StatusCode::kNotFound:
@@ -35,10 +40,7 @@ WriteOutcome WriteOutcomeOf(const absl::Status& status) {
     case absl::StatusCode::kUnimplemented:
       return WriteOutcome::kNotApplied;
     default:
-      const auto payload = status.GetPayload(kOutcomePayload);
-      if (!payload) return WriteOutcome::kUnknown;
-      return *payload == kAppliedText ? WriteOutcome::kApplied
-                                      : WriteOutcome::kNotApplied;
+      return WriteOutcome::kUnknown;
   }
 }
 
