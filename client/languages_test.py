@@ -25,6 +25,7 @@ PLACES = {
     "WriteOptions": ("whale_mutation whale_flags", "Put write"),
     "ReadOptions": ("whale_operation whale_flags", "read"),
     "WriteResult": ("whale_result whale_details", "WriteResult"),
+    "MultiWriteResult": ("whale_result whale_details", "Error"),
     "ReadResult": ("whale_result whale_details", "ReadResult"),
     "Condition": ("whale_condition", "Condition"),
     "Observation": ("whale_details whale_condition", "Observation"),
@@ -86,6 +87,9 @@ SPELLINGS = {
     "unchanged": ("absent_since", "unchanged"),
     "SetLifetime": ("set_lifetime", "set_ttl"),
     "MultiGet": ("get_many", "get_many"),
+    "MultiWrite": ("put_many", "put_many"),
+    "MultiWriteResult::status": ("status", "outcome"),
+    "MultiWriteResult::results": ("writes", "outcomes"),
     "PutPieces": ("pieces", None),
     "CompareAndPutPieces": ("pieces", None),
 }
@@ -159,6 +163,7 @@ def python_names(sources, client_module):
         if isinstance(node, ast.ClassDef):
             places[node.name] = {getattr(member, "name", None) or member.target.id
                                  for member in node.body if not isinstance(member, ast.Expr)}
+    places["Error"] = set(re.findall(r"^    (\w+)[: ]+[=A-Z]", sources["_errors"], re.M))
     places["read_flags"] = set(re.findall(r'consistency == "(\w+)"', sources["_requests"]))
     top = ast.parse(sources[client_module]).body
     (client,) = (node for node in top if getattr(node, "name", "") == "Client")

@@ -66,6 +66,9 @@ struct TransactionCalls {
                            whale_transact_function* function, void* context,
                            uint32_t max_attempts, uint32_t flags, Message* why);
   void (*set_timeout)(whale_transaction* transaction, int64_t timeout_ms);
+  whale_status (*get_many)(whale_transaction* transaction, const void* keys,
+                           const uint32_t* key_lengths, size_t key_count,
+                           whale_result** result, Message* why);
 };
 extern const TransactionCalls kTransactionCalls;  // in the module
 

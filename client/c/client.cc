@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "client/c/many_gets.h"
+#include "client/c/many_writes.h"
 #include "client/sdk/internals.h"
+#include "client/sdk/observe_many.h"
 #include "client/sdk/sdk_impl.h"
 #include "common/clock.h"
 
@@ -102,6 +104,39 @@ std::unique_ptr<ManyGets> RunManyGets(Client* sdk, const Request& request) {
   return gets;
 }
 
+// The callback runs inside whale_poll(), as that of a single operation.
+template <typename AnyFinish>
+void StartManyWrites(whale_client* client,
+                     const std::shared_ptr<ManyWrites>& writes,
+                     const client::Caller& caller, AnyFinish finish) {
+  const auto entry = client->bulk_writes.emplace(caller.name, &writes->bulk());
+  writes->Start(client->driven, caller,
+                ClientInternals::ImplOf(*client->driven)
+                    .Later([client, entry, writes, finish = std::move(finish)](
+                               const client::OperationResult&) mutable {
+                      client->bulk_writes.erase(entry);
+                      finish(std::move(writes));
+                    }));
+}
+
+// The result tells each key's outcome, also if the client is closed meanwhile.
+void RunManyWrites(whale_client* client,
+                   const std::shared_ptr<ManyWrites>& writes, Result* result) {
+  const auto waited = client->Await<absl::Status>(
+      [&](Client* sdk) {
+        ClientInternals::ImplOf(*sdk).Await([&](client::Done done) {
+          writes->Start(sdk, client::Caller{}, std::move(done));
+        });
+        return absl::OkStatus();
+      },
+      [&](Client*, auto done) {
+        StartManyWrites(client, writes, client::Caller{},
+                        [done](const auto&) { done(absl::OkStatus()); });
+      });
+  if (!waited.ok()) writes->bulk().Abandon(waited);
+  result->Set(writes);
+}
+
 client::Operation EditOf(const Request& request) {
   return {.type = client::OperationType::kEdit,
           .key = request.key,
@@ -125,6 +160,9 @@ void StartOn(Client* sdk, const Request& request, absl::Duration timeout,
       return StartManyGets(sdk, request, caller, std::move(finish));
     case WHALE_OBSERVE:
       return sdk->ObserveAsync(request.key, request.read, std::move(finish));
+    case WHALE_OBSERVE_MANY:
+      return client::ObserveManyAsync(sdk, request.keys(), request.read,
+                                      std::move(finish));
     case kEditType:
       return ClientInternals::Submit(
           *sdk, EditOf(request),
@@ -156,6 +194,10 @@ template <typename AnyFinish>
 void StartNamed(whale_client* client, const Request& request, AnyFinish finish,
                 int64_t waited_ns = 0) {
   const client::Caller caller{finish.result->context, waited_ns};
+  if (request.writes != nullptr) {
+    StartManyWrites(client, request.writes, caller, std::move(finish));
+    return;
+  }
   ClientInternals::CoreOf(*client->driven).OnBehalfOf(caller, [&] {
     StartOn(client->driven, request, client->timeout, std::move(finish),
             caller);
@@ -185,6 +227,10 @@ void whale_client::Use(std::unique_ptr<whale::Client> connected,
 
 void whale_client::Run(const whale::c::Request& request,
                        whale::c::Result* result) {
+  if (request.writes != nullptr) {
+    whale::c::RunManyWrites(this, request.writes, result);
+    return;
+  }
   if (sharing != nullptr) {
     const auto waited = sharing->Await<absl::Status>([&](whale::Client* client,
                                                          auto done) {
@@ -201,6 +247,9 @@ void whale_client::Run(const whale::c::Request& request,
       return result->Set(whale::c::RunManyGets(sdk.get(), request));
     case WHALE_OBSERVE:
       return result->Set(sdk->Observe(request.key, request.read));
+    case WHALE_OBSERVE_MANY:
+      return result->Set(
+          whale::client::ObserveMany(sdk.get(), request.keys(), request.read));
     case whale::c::kEditType:
       return result->Set(
           whale::c::ResultOfEdit(whale::ClientInternals::ImplOf(*sdk).Run(
@@ -225,6 +274,7 @@ void whale_client::Run(const whale::c::Request& request,
 
 void whale_client::Start(const whale::c::Request& request,
                          std::unique_ptr<whale::c::Result> result) {
+  if (request.writes != nullptr) request.writes->CopyBytes();
   if (sharing == nullptr) {
     whale::c::StartNamed(this, request,
                          whale::c::Finish{this, std::move(result)});
@@ -248,6 +298,13 @@ void whale_client::Start(const whale::c::Request& request,
         whale::c::StartNamed(this, owned->request(), std::move(finish),
                              whale::BootClock().NowNs() - called_ns);
       });
+}
+
+void whale_client::Cancel(const void* context) {
+  if (context == nullptr) return;
+  const auto [first, end] = bulk_writes.equal_range(context);
+  for (auto entry = first; entry != end; ++entry) entry->second->Cancel();
+  whale::ClientInternals::CoreOf(*driven).Cancel(context);
 }
 
 void whale_client::Start(

@@ -3,6 +3,7 @@
 #ifndef WHALE_CLIENT_C_CLIENT_H_
 #define WHALE_CLIENT_C_CLIENT_H_
 
+#include <map>
 #include <memory>
 #include <optional>
 
@@ -42,6 +43,9 @@ struct whale_client {
   void Start(absl::AnyInvocable<void(whale::Client::WaitDone)> start,
              std::unique_ptr<whale::c::Result> result);
 
+  // As whale_cancel(). If the client is shared, it is only for tasks.
+  void Cancel(const void* context);
+
   // Makes a blocking call of the SDK by `run(client)`; or, if the client is
   // shared, by its asynchronous form `start(client, done)`.
   template <typename Reply, typename Blocking, typename Asynchronous>
@@ -60,6 +64,8 @@ struct whale_client {
   absl::Duration timeout;
   // Of `sdk` or `sharing`. The second is only for tasks.
   whale::Client* driven = nullptr;
+  // The unfinished writes of many keys, by their context. Only for tasks.
+  std::multimap<const void*, whale::client::BulkWrite*> bulk_writes;
 
   // If it is not shared.
   whale_cluster_info cluster = {};  // of the last whale_cluster()

@@ -328,6 +328,18 @@ whale_status whale_transaction_get(whale_transaction* transaction,
                                       &last_message);
 }
 
+whale_status whale_transaction_get_many(whale_transaction* transaction,
+                                        const void* keys,
+                                        const uint32_t* key_lengths,
+                                        size_t key_count,
+                                        whale_result** result) {
+  if (result != nullptr) *result = nullptr;
+  if (transaction == nullptr) return IsNull("transaction");
+  if (key_lengths == nullptr && key_count != 0) return IsNull("key_lengths");
+  return Waiting()->transactions->get_many(transaction, keys, key_lengths,
+                                           key_count, result, &last_message);
+}
+
 void whale_transaction_set_timeout(whale_transaction* transaction,
                                    int64_t timeout_ms) {
   if (transaction == nullptr) return;

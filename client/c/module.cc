@@ -10,7 +10,6 @@
 #include "client/c/options.h"
 #include "client/c/request.h"
 #include "client/c/result.h"
-#include "client/sdk/internals.h"
 #include "common/status_macros.h"
 #include "google/protobuf/generated_message_reflection.h"
 #include "whale/client.h"
@@ -74,7 +73,9 @@ whale_status RunAny(whale_client* client, const Given* given,
     }
     auto kept = std::make_unique<Result>(nullptr, nullptr);
     const whale_status status = finish(kept.get());
-    if (IsAnswer(status)) *result = kept.release();
+    if (IsAnswer(status) || kept->details().write_count != 0) {
+      *result = kept.release();
+    }
     return status;
   });
 }
@@ -189,9 +190,7 @@ whale_status Shutdown(whale_client* client, Message* why) {
 void Cancel(whale_client* client, const void* context) {
   Message ignored;
   CallSdk(&ignored, [&] {
-    const auto cancel = [client, context] {
-      ClientInternals::CoreOf(*client->driven).Cancel(context);
-    };
+    const auto cancel = [client, context] { client->Cancel(context); };
     // A call would send the operations that the program cancels next.
     if (client->sharing != nullptr &&
         client->sharing->combiner().PostIfIdle(cancel)) {

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "client/c/many_writes.h"
 #include "common/check.h"
 #include "common/status_macros.h"
 #include "common/units.h"
@@ -57,6 +58,7 @@ absl::StatusOr<Traits> TraitsOf(uint32_t type) {
     case WHALE_GET:
     case WHALE_GET_MANY:
     case WHALE_OBSERVE:
+    case WHALE_OBSERVE_MANY:
       return Traits{.flags = WHALE_ANY_REPLICA | WHALE_SESSION | WHALE_STALE |
                              WHALE_AT_REPLICA};
     case WHALE_PUT:
@@ -76,6 +78,10 @@ absl::StatusOr<Traits> TraitsOf(uint32_t type) {
       return Traits{.flags = kValueFlags, .is_write = true, .has_amount = true};
     case WHALE_APPEND:
       return Traits{.flags = kValueFlags, .is_write = true, .has_value = true};
+    case WHALE_PUT_MANY:
+      return Traits{.flags = WHALE_REPLICATED | WHALE_KEEP_LIFETIME};
+    case WHALE_DELETE_MANY:
+      return Traits{.flags = WHALE_REPLICATED};
     case kEditType:
       return Traits{.is_write = true, .has_value = true};
     case WHALE_LIST_KEYS:
@@ -189,7 +195,8 @@ absl::Status ParseShared(const Struct& given, const Traits& traits,
 // Returns what is wrong with the members that are set, or null. To ignore one
 // would turn a conditional write into a plain one.
 const char* Contradiction(const whale_mutation& given, const Traits& traits) {
-  if (!traits.is_write) return "this type changes no key; use whale_run()";
+  if (!traits.is_write)
+    return "this type changes no single key; use whale_run()";
   if (given.version != 0 && !traits.has_version) {
     return "only WHALE_COMPARE_AND_PUT and WHALE_DELETE_IF compare `version`";
   }
@@ -228,13 +235,16 @@ absl::Status ParsePieces(const whale_mutation& given, Request* request) {
 }
 
 absl::Status ParseKeyLengths(const whale_operation& given, Request* request) {
-  if (given.type != WHALE_GET_MANY) {
-    return absl::InvalidArgumentError("only WHALE_GET_MANY has `key_lengths`");
+  if (given.type != WHALE_GET_MANY && given.type != WHALE_OBSERVE_MANY) {
+    return absl::InvalidArgumentError(
+        "only operations on many keys have `key_lengths`");
   }
-  if (given.key_count > kMaxManyKeys) {
+  const size_t max_keys =
+      given.type == WHALE_GET_MANY ? kMaxManyKeys : kMaxBatchBytes / 64;
+  if (given.key_count > max_keys) {
     return absl::InvalidArgumentError(
         absl::StrCat("the operation has ", given.key_count,
-                     " keys; the limit is ", kMaxManyKeys, ", so split it"));
+                     " keys; the limit is ", max_keys, ", so split it"));
   }
   if (given.key_lengths == nullptr && given.key_count != 0) {
     return absl::InvalidArgumentError("`key_lengths` is NULL but has a count");
@@ -247,6 +257,27 @@ absl::Status ParseKeyLengths(const whale_operation& given, Request* request) {
   return absl::InvalidArgumentError(
       absl::StrCat("`key_lengths` add up to ", sum, ", but `key_bytes` is ",
                    given.key_bytes, "; join the keys without separators"));
+}
+
+// Their keys and values together have no limit.
+absl::StatusOr<Request> ParseManyWrites(const whale_operation& given,
+                                        const Traits& traits) {
+  Request request;
+  request.type = given.type;
+  WHALE_RETURN_IF_ERROR(ParseFlags(given.flags, traits, &request));
+  if (given.lifetime_ms != 0) {
+    request.write.lifetime = absl::Milliseconds(given.lifetime_ms);
+  }
+  if ((given.flags & WHALE_WITH_TIMEOUT) != 0) {
+    request.write.timeout = ParseTimeout(given.timeout_ms);
+  }
+  if (given.version != 0 || given.end_bytes != 0) {
+    return absl::InvalidArgumentError(
+        "a write of many keys has no `version` or `end`");
+  }
+  WHALE_ASSIGN_OR_RETURN(request.writes,
+                         ManyWrites::Make(given, request.write));
+  return request;
 }
 
 }  // namespace
@@ -286,15 +317,32 @@ Mutation Request::mutation() const {
     case WHALE_OBSERVE:
     case WHALE_SCAN:
     case WHALE_GET_MANY:
+    case WHALE_PUT_MANY:
+    case WHALE_DELETE_MANY:
+    case WHALE_OBSERVE_MANY:
       WHALE_CHECK_MSG(false, "the operation is no write");
   }
   return made;
+}
+
+std::vector<std::string_view> Request::keys() const {
+  std::vector<std::string_view> split;
+  split.reserve(key_lengths.size());
+  size_t start = 0;
+  for (const uint32_t length : key_lengths) {
+    split.push_back(key.substr(start, length));
+    start += length;
+  }
+  return split;
 }
 
 absl::StatusOr<Request> Parse(const whale_operation* operation) {
   WHALE_ASSIGN_OR_RETURN(const whale_operation given,
                          Copy(operation, kMinOperationSize, "operation"));
   WHALE_ASSIGN_OR_RETURN(const Traits traits, TraitsOf(given.type));
+  if (given.type == WHALE_PUT_MANY || given.type == WHALE_DELETE_MANY) {
+    return ParseManyWrites(given, traits);
+  }
   Request request;
   if (given.type == WHALE_COUNT_KEYS) request.list_mode = ListMode::kCount;
   WHALE_RETURN_IF_ERROR(ParseShared(given, traits, &request));
@@ -320,7 +368,8 @@ absl::StatusOr<Request> Parse(const whale_operation* operation) {
         ParseTimeout(given.timeout_ms);
   }
   request.most_keys = given.most_keys;
-  if (given.type == WHALE_GET_MANY || given.key_count != 0) {
+  if (given.type == WHALE_GET_MANY || given.type == WHALE_OBSERVE_MANY ||
+      given.key_count != 0) {
     WHALE_RETURN_IF_ERROR(ParseKeyLengths(given, &request));
   }
   if (given.end_bytes != 0) {

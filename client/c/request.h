@@ -3,6 +3,7 @@
 #define WHALE_CLIENT_C_REQUEST_H_
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -21,9 +22,13 @@ inline constexpr uint32_t kCommitType = UINT32_MAX;
 // Java client sends it (Native.java), because its value has the wire's bytes.
 inline constexpr uint32_t kEditType = 0x45444954;
 
+class ManyWrites;
+
 struct Request {
   // The result refers to this request. REQUIRES: the type is one of a write.
   Mutation mutation() const;
+  // Splits `key` by `key_lengths`.
+  std::vector<std::string_view> keys() const;
 
   uint32_t type = 0;
   // They point to the caller's memory.
@@ -42,6 +47,8 @@ struct Request {
   bool if_sorted = false;
   std::vector<uint32_t> key_lengths;  // WHALE_GET_MANY: the parts of `key`
   Batch batch;
+  // WHALE_PUT_MANY, WHALE_DELETE_MANY: in place of `key` and `value`.
+  std::shared_ptr<ManyWrites> writes;
 };
 
 // Programs may be older or newer than this library, so the member `size` may

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/time/time.h"
+#include "client/base/statuses.h"
 #include "client/c/failure.h"
 
 namespace whale::c {
@@ -13,6 +14,24 @@ namespace {
 
 int64_t UnixMsOf(absl::Time expires) {
   return expires == absl::InfiniteFuture() ? 0 : absl::ToUnixMillis(expires);
+}
+
+whale_read ReadOf(const std::optional<ReadResult>& found) {
+  if (!found) {
+    static const std::string* const kAbsent =
+        new std::string(client::NotFoundStatus().message());
+    return {.status = WHALE_NOT_FOUND, .message = kAbsent->c_str()};
+  }
+  const bool expires = found->lifetime != absl::InfiniteDuration();
+  return {
+      .status = WHALE_OK,
+      .typed = static_cast<int>(found->typed),
+      .value = found->value.c_str(),
+      .value_bytes = found->value.size(),
+      .version = found->version,
+      .lifetime_ms = expires ? absl::ToInt64Milliseconds(found->lifetime) : 0,
+      .expires_unix_ms = UnixMsOf(found->expires),
+      .message = ""};
 }
 
 }  // namespace
@@ -115,6 +134,48 @@ void Result::Set(std::unique_ptr<ManyGets> finished) {
   gets_ = std::move(finished);
   details_.reads = gets_->reads().data();
   details_.read_count = gets_->reads().size();
+}
+
+void Result::Set(std::shared_ptr<ManyWrites> finished) {
+  writes_ = std::move(finished);
+  Set(writes_->bulk().status());
+  details_.versions = writes_->versions().data();
+  details_.writes = writes_->written().data();
+  details_.version_count = details_.write_count = writes_->size();
+}
+
+void Result::Set(absl::StatusOr<std::vector<Observation>> answer) {
+  if (!answer.ok()) {
+    Set(std::move(answer).status());
+    return;
+  }
+  std::vector<std::optional<ReadResult>> found;
+  std::vector<uint64_t> watermarks;
+  found.reserve(answer->size());
+  watermarks.reserve(answer->size());
+  for (Observation& observation : *answer) {
+    found.push_back(std::move(observation.found));
+    watermarks.push_back(observation.watermark);
+  }
+  Set(absl::StatusOr<decltype(found)>(std::move(found)));
+  reads_->watermarks = std::move(watermarks);
+  details_.watermarks = reads_->watermarks.data();
+}
+
+void Result::Set(
+    absl::StatusOr<std::vector<std::optional<ReadResult>>> answer) {
+  if (!answer.ok()) {
+    Set(std::move(answer).status());
+    return;
+  }
+  reads_ = std::make_unique<ManyReads>();
+  reads_->found = *std::move(answer);
+  reads_->reads.reserve(reads_->found.size());
+  for (const std::optional<ReadResult>& found : reads_->found) {
+    reads_->reads.push_back(ReadOf(found));
+  }
+  details_.reads = reads_->reads.data();
+  details_.read_count = reads_->reads.size();
 }
 
 void Result::SetValue(std::string text) {

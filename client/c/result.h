@@ -4,12 +4,14 @@
 
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/c/many_gets.h"
+#include "client/c/many_writes.h"
 #include "whale/client.h"
 #include "whale/whale.h"
 
@@ -34,6 +36,9 @@ class Result : public whale_result {
   void Set(absl::StatusOr<Observation> answer);
   void Set(absl::StatusOr<BatchResult> answer);
   void Set(std::unique_ptr<ManyGets> finished);
+  void Set(std::shared_ptr<ManyWrites> finished);
+  void Set(absl::StatusOr<std::vector<Observation>> answer);
+  void Set(absl::StatusOr<std::vector<std::optional<ReadResult>>> answer);
 
   // Before Set: a page of keys is only to be counted.
   void CountListedKeys() { counts_keys_ = true; }
@@ -44,6 +49,12 @@ class Result : public whale_result {
   whale_done* const done;
 
  private:
+  struct ManyReads {
+    std::vector<std::optional<ReadResult>> found;
+    std::vector<whale_read> reads;
+    std::vector<uint64_t> watermarks;
+  };
+
   void SetValue(std::string value);
 
   whale_details details_ = {.outcome = WHALE_OUTCOME_APPLIED};
@@ -55,6 +66,8 @@ class Result : public whale_result {
   std::vector<ListedKey> listed_;
   std::vector<ScanEntry> scanned_;
   std::unique_ptr<ManyGets> gets_;
+  std::unique_ptr<ManyReads> reads_;
+  std::shared_ptr<ManyWrites> writes_;
   std::vector<whale_key> keys_;
   std::vector<const whale_key*> pointers_;
 };

@@ -1,7 +1,9 @@
 // The functions whale_transaction_* of whale/whale.h, on whale::Transaction.
 #include <memory>
 #include <new>
+#include <numeric>
 #include <utility>
+#include <vector>
 
 #include "client/c/calls.h"
 #include "client/c/client.h"
@@ -66,6 +68,32 @@ whale_status GetInTransaction(whale_transaction* transaction, const void* key,
         transaction->client->Await<absl::StatusOr<ReadResult>>(
             [&](Client*) { return sdk.Get(request->key); },
             [&](Client*, auto done) { sdk.GetAsync(request->key, done); }),
+        result, why);
+  });
+}
+
+whale_status GetManyInTransaction(whale_transaction* transaction,
+                                  const void* keys, const uint32_t* key_lengths,
+                                  size_t key_count, whale_result** result,
+                                  Message* why) {
+  if (HasInheritedClients()) return Forked(why);
+  return Guarded(why, [&] {
+    const whale_operation gets = {
+        .size = sizeof(gets),
+        .type = WHALE_OBSERVE_MANY,
+        .key = keys,
+        .key_bytes =
+            std::accumulate(key_lengths, key_lengths + key_count, size_t{0}),
+        .key_lengths = key_lengths,
+        .key_count = key_count};
+    const absl::StatusOr<Request> request = Parse(&gets);
+    if (!request.ok()) return Explain(request.status(), why);
+    const std::vector<std::string_view> all = request->keys();
+    Transaction& sdk = transaction->sdk;
+    return Deliver(
+        transaction->client->Await<Transaction::Reads>(
+            [&](Client*) { return sdk.MultiGet(all); },
+            [&](Client*, auto done) { sdk.MultiGetAsync(all, done); }),
         result, why);
   });
 }
@@ -146,6 +174,7 @@ constinit const TransactionCalls kTransactionCalls = {
     .commit = CommitTransaction,
     .free = FreeTransaction,
     .transact = TransactInC,
-    .set_timeout = SetTimeout};
+    .set_timeout = SetTimeout,
+    .get_many = GetManyInTransaction};
 
 }  // namespace whale::c

@@ -69,6 +69,30 @@ class Bytes {
   size_t size_ = 0;
 };
 
+// The copy of a Java array of lengths. It is null for null, and if an exception
+// is pending.
+class Lengths {
+ public:
+  Lengths(JNIEnv* env, jintArray array) : env_(env), array_(array) {
+    if (array != nullptr && !env->ExceptionCheck()) {
+      data_ = env->GetIntArrayElements(array, nullptr);
+    }
+  }
+  Lengths(const Lengths&) = delete;
+  Lengths& operator=(const Lengths&) = delete;
+  ~Lengths() {
+    if (data_ != nullptr)
+      env_->ReleaseIntArrayElements(array_, data_, JNI_ABORT);
+  }
+
+  const uint32_t* data() const { return reinterpret_cast<uint32_t*>(data_); }
+
+ private:
+  JNIEnv* const env_;
+  jintArray array_;
+  jint* data_ = nullptr;
+};
+
 // Returns null if an exception is pending, before or afterwards.
 jbyteArray ToJava(JNIEnv* env, const char* data, size_t bytes) {
   if (env->ExceptionCheck()) return nullptr;
@@ -317,6 +341,53 @@ JNIEXPORT jlong Java_whale_Native_writeWithin(JNIEnv* env, jclass, jlong client,
                         (compares && status == WHALE_FAILED_PRECONDITION);
   if (!is_reply) Throw(env, status, whale_message(), whale_failure_outcome());
   return 0;
+}
+
+JNIEXPORT void Java_whale_Native_writeMany(
+    JNIEnv* env, jclass, jlong client, jbyteArray key_array,
+    jintArray key_length_array, jbyteArray value_array,
+    jintArray value_length_array, jlong ttl_ms, jlong timeout_ms,
+    jlongArray versions, jbyteArray outcomes, jint first) {
+  const jsize count = env->GetArrayLength(key_length_array);
+  const Bytes keys(env, key_array);
+  const Bytes values(env, value_array);
+  const Lengths key_lengths(env, key_length_array);
+  const Lengths value_lengths(env, value_length_array);
+  if (env->ExceptionCheck()) return;
+  const whale_operation operation = {.size = sizeof(operation),
+                                     .type = value_length_array != nullptr
+                                                 ? WHALE_PUT_MANY
+                                                 : WHALE_DELETE_MANY,
+                                     .flags = WHALE_WITH_TIMEOUT,
+                                     .key = keys.data(),
+                                     .key_bytes = keys.size(),
+                                     .value = values.data(),
+                                     .value_bytes = values.size(),
+                                     .lifetime_ms = ttl_ms,
+                                     .timeout_ms = timeout_ms,
+                                     .key_lengths = key_lengths.data(),
+                                     .key_count = static_cast<size_t>(count),
+                                     .value_lengths = value_lengths.data()};
+  whale_result* result = nullptr;
+  const whale_status status = whale_run(ClientOf(client), &operation, &result);
+  const Result owner(result, whale_free);
+  const whale_details* const details = whale_details_of(result);
+  auto* const bytes =
+      static_cast<jbyte*>(env->GetPrimitiveArrayCritical(outcomes, nullptr));
+  if (bytes == nullptr) return;  // an OutOfMemoryError is pending
+  for (jsize i = 0; i < count; ++i) {
+    bytes[first + i] =
+        static_cast<jbyte>(details != nullptr ? details->writes[i].outcome
+                                              : whale_failure_outcome());
+  }
+  env->ReleasePrimitiveArrayCritical(outcomes, bytes, 0);
+  if (details != nullptr) {
+    env->SetLongArrayRegion(versions, first, count,
+                            reinterpret_cast<const jlong*>(details->versions));
+  }
+  if (status != WHALE_OK) {
+    Throw(env, status, whale_message(), whale_failure_outcome());
+  }
 }
 
 JNIEXPORT void Java_whale_Native_waitReplicated(JNIEnv* env, jclass,

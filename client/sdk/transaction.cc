@@ -1,7 +1,11 @@
 #include "whale/transaction.h"
 
+#include <string>
 #include <utility>
+#include <vector>
 
+#include "client/sdk/observe_many.h"
+#include "client/shared/sharing.h"
 #include "common/status_macros.h"
 #include "whale/shared_client.h"
 
@@ -57,6 +61,68 @@ void Transaction::GetAsync(std::string_view key, Client::ReadDone done) {
                             absl::StatusOr<Observation> observed) mutable {
                           done(Remember(std::move(observed)));
                         });
+}
+
+std::vector<std::string_view> Transaction::Unknown(
+    std::span<const std::string_view> keys) const {
+  std::vector<std::string_view> unknown;
+  for (const std::string_view key : keys) {
+    if (!writes_.contains(key) && !reads_.contains(key)) unknown.push_back(key);
+  }
+  return unknown;
+}
+
+Transaction::Reads Transaction::RememberAll(
+    std::span<const std::string_view> keys, client::Observations observed) {
+  is_unavailable_ = absl::IsUnavailable(observed.status());
+  if (!observed.ok()) return std::move(observed).status();
+  for (Observation& one : *observed) {
+    if (reads_.try_emplace(one.unchanged.key, std::move(one.found)).second) {
+      batch_.conditions.push_back(std::move(one.unchanged));
+    }
+  }
+  std::vector<std::optional<ReadResult>> found(keys.size());
+  for (size_t i = 0; i < keys.size(); ++i) {
+    std::optional<absl::StatusOr<ReadResult>> known = Known(keys[i]);
+    if (!known) {
+      return absl::InvalidArgumentError(
+          "the transaction was committed while its gets were in flight; wait "
+          "for them first");
+    }
+    if (known->ok()) found[i] = **std::move(known);
+  }
+  return found;
+}
+
+Transaction::Reads Transaction::MultiGet(
+    std::span<const std::string_view> keys) {
+  const std::vector<std::string_view> unknown = Unknown(keys);
+  if (unknown.empty()) return RememberAll(keys, std::vector<Observation>());
+  const ReadOptions options{.timeout = timeout_};
+  if (shared_ == nullptr) {
+    return RememberAll(keys, client::ObserveMany(client_, unknown, options));
+  }
+  return RememberAll(keys, shared_->sharing_->Await<client::Observations>(
+                               [&](Client* client, auto done) {
+                                 client::ObserveManyAsync(client, unknown,
+                                                          options, done);
+                               }));
+}
+
+void Transaction::MultiGetAsync(std::span<const std::string_view> keys,
+                                ReadsDone done) {
+  const std::vector<std::string_view> unknown = Unknown(keys);
+  if (shared_ != nullptr || unknown.empty()) {
+    done(MultiGet(keys));
+    return;
+  }
+  client::ObserveManyAsync(
+      client_, unknown, {.timeout = timeout_},
+      [this, owned = std::vector<std::string>(keys.begin(), keys.end()),
+       done = std::move(done)](client::Observations observed) mutable {
+        const std::vector<std::string_view> all(owned.begin(), owned.end());
+        done(RememberAll(all, std::move(observed)));
+      });
 }
 
 void Transaction::Put(std::string_view key, std::string_view value,

@@ -12,8 +12,10 @@ import whale.Client;
 import whale.ClientOptions;
 import whale.Entry;
 import whale.ReadOption;
+import whale.UnknownOutcomeException;
 import whale.WhaleException;
 import whale.WhaleException.Code;
+import whale.WriteOutcome;
 
 /** ClientChecks ACCESS_DIRECTORY: each call of the client, on an empty cluster with TLS. */
 final class ClientChecks {
@@ -40,6 +42,7 @@ final class ClientChecks {
     increments();
     manyKeys();
     largeValues();
+    manyWrites();
     Check.equal(new ProcessBuilder("true").start().waitFor(), 0);
     for (int round = 0; round < 5; round++) {
       closeDuringCalls(Client.connect(options));
@@ -182,6 +185,37 @@ final class ClientChecks {
     entries.addAll(client.getMany(Collections.nCopies(6, Check.bytes("large/0"))));
     Check.equal(entries.size(), 12);
     entries.forEach(entry -> Check.equal(entry.value(), large));
+  }
+
+  private static void manyWrites() {
+    List<byte[]> keys = new ArrayList<>();
+    for (int i = 0; i < 20000; i++) {
+      keys.add(Check.bytes("bulk/" + i));
+    }
+    List<byte[]> twice = new ArrayList<>(keys);
+    twice.add(Check.bytes("bulk/0"));
+    Check.allFail(IllegalArgumentException.class,
+        () -> client.putMany(twice, twice), () -> client.putMany(keys, twice),
+        () -> client.deleteMany(List.of(KEY, KEY)), () -> client.deleteMany(List.of(NONE)));
+    WhaleException late = Check.fails(
+        WhaleException.class, () -> client.withTimeout(Duration.ZERO).putMany(keys, keys));
+    Check.that(late.outcomes().equals(Collections.nCopies(20000, WriteOutcome.NOT_APPLIED)));
+    Check.equal(client.deleteMany(keys), 0);
+
+    long[] versions = client.putMany(keys, keys, Duration.ofHours(1));
+    Entry last = client.get(keys.get(19999));
+    Check.equal(last.value(), keys.get(19999));
+    Check.equal(last.version(), versions[19999]);
+    Check.equal(client.deleteMany(keys), 20000);
+    Check.equal(client.putMany(List.of(), List.of()).length, 0);
+
+    // These exceed the pool.
+    List<byte[]> some = keys.subList(0, 200);
+    WhaleException full = Check.fails(UnknownOutcomeException.class,
+        () -> client.putMany(some, Collections.nCopies(200, new byte[Client.MAX_VALUE_BYTES])));
+    Check.equal(full.code(), Code.RESOURCE_EXHAUSTED);
+    Check.equal(
+        client.deleteMany(some), Collections.frequency(full.outcomes(), WriteOutcome.APPLIED));
   }
 
   private static void closeDuringCalls(Client closing) {

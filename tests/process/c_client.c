@@ -825,6 +825,78 @@ static void ManyGetsAreOneOperation(const char *shared) {
   whale_close(client);  // drops it
 }
 
+static whale_operation ManyWrites(uint32_t type, const char *keys,
+                                  const char *values) {
+  static const uint32_t key_lengths[] = {4, 4}, value_lengths[] = {1, 2};
+  whale_operation writes = Operation(type, keys, values);
+  writes.key_lengths = key_lengths;
+  writes.key_count = 2;
+  if (type == WHALE_PUT_MANY) writes.value_lengths = value_lengths;
+  return writes;
+}
+
+static void TransactionGetsManyKeys(whale_client *client) {
+  const uint32_t lengths[] = {4, 4};
+  whale_transaction *transaction = whale_transaction_begin(client);
+  whale_result *result = NULL;
+  CHECK(whale_transaction_get_many(transaction, "{w}2{w}3", NULL, 2, &result) ==
+        WHALE_INVALID_ARGUMENT);
+  CHECK(whale_transaction_get_many(transaction, "{w}2{w}3", lengths, 2,
+                                   &result) == WHALE_OK);
+  const whale_read *reads = whale_details_of(result)->reads;
+  CHECK(strcmp(reads[0].value, "bc") == 0 &&
+        reads[1].status == WHALE_NOT_FOUND);
+  whale_free(result);
+  CHECK(whale_put(client, "{w}2", 4, "new", 3, NULL) == WHALE_OK);
+  CHECK(whale_transaction_commit(transaction, 0, NULL) ==
+        WHALE_FAILED_PRECONDITION);
+  whale_transaction_free(transaction);
+}
+
+static void ManyWritesAreOneOperation(const char *shared) {
+  const char *options[] = {"cluster", cluster, "timeout", "60s",
+                           "shared",  shared,  NULL};
+  whale_client *client = NULL;
+  CHECK(whale_connect(options, &client) == WHALE_OK);
+  whale_operation puts = ManyWrites(WHALE_PUT_MANY, "{w}1{w}2", "abc");
+  whale_result *result = NULL;
+  CHECK(whale_run(client, &puts, &result) == WHALE_OK);
+  CHECK(whale_details_of(result)->versions[1] > 0 && Has(client, "{w}1", "a"));
+  whale_free(result);
+  TransactionGetsManyKeys(client);
+
+  char keys[] = "{w}1{w}3";
+  const whale_operation deletes = ManyWrites(WHALE_DELETE_MANY, keys, "");
+  CHECK(whale_start(client, &deletes, NULL, NULL) == WHALE_OK);
+  memset(keys, 0, sizeof(keys));
+  CHECK(whale_in_flight(client) == 1);
+  const whale_result *taken = NULL;
+  while (whale_take(client, 100000, &taken, 1) == 0) {
+  }
+  const whale_written *writes = whale_details_of(taken)->writes;
+  CHECK(taken->status == WHALE_OK && writes[0].status == WHALE_OK &&
+        writes[1].status == WHALE_NOT_FOUND);
+
+  whale_operation wrong[] = {ManyWrites(WHALE_PUT_MANY, "{w}1{w}1", "abc"),
+                             ManyWrites(WHALE_PUT_MANY, "{w}1{w}2", "ab"),
+                             ManyWrites(WHALE_DELETE_MANY, "{w}1{w}2", "abc"),
+                             puts, puts};
+  wrong[3].value_lengths = NULL;
+  wrong[4].flags = WHALE_IF_ABSENT;
+  for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); ++i) {
+    CHECK(whale_run(client, &wrong[i], &result) == WHALE_INVALID_ARGUMENT);
+    CHECK(result == NULL);
+  }
+  CHECK(whale_start(client, &puts, NULL, NULL) == WHALE_OK);
+  puts.flags = WHALE_WITH_TIMEOUT;
+  puts.timeout_ms = -1;
+  CHECK(whale_run(client, &puts, &result) == WHALE_UNAVAILABLE);
+  CHECK(whale_details_of(result)->writes[1].outcome ==
+        WHALE_OUTCOME_NOT_APPLIED);
+  whale_free(result);
+  whale_close(client);  // may drop the one that was started
+}
+
 // The program must not see the libraries that the library uses.
 static void LibrariesInsideStayInside(void) {
   const char *names[] = {"grpc_init", "_ZN4grpc7ChannelD1Ev",
@@ -869,6 +941,8 @@ int main(int argc, char **argv) {
   ThreadsShareAClient();
   ManyGetsAreOneOperation("false");
   ManyGetsAreOneOperation("true");
+  ManyWritesAreOneOperation("false");
+  ManyWritesAreOneOperation("true");
   VolumesWork();
   puts("all passed");
   return 0;

@@ -71,6 +71,7 @@ class SharedClient {
   absl::StatusOr<WriteResult> SetLifetime(std::string_view key,
                                           absl::Duration lifetime,
                                           const WriteOptions& options = {});
+  MultiWriteResult MultiWrite(std::span<const Mutation> mutations);
   absl::StatusOr<BatchResult> Commit(const Batch& batch);
   absl::Status WaitReplicated(absl::Duration timeout);
 
@@ -100,6 +101,7 @@ class SharedClient {
 
  private:
   friend class Lock;
+  friend class Transaction;
   friend class Watch;
   explicit SharedClient(std::unique_ptr<Client> client);
 

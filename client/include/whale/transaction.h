@@ -15,7 +15,7 @@
 // Thread-safety: one thread at a time; with a Client, that is the client's
 // thread. With a SharedClient, the asynchronous calls block, and then run
 // `done`. Ownership: the client outlives the transaction, and the transaction
-// outlives its unfinished GetAsync calls.
+// outlives its unfinished asynchronous gets.
 #ifndef WHALE_CLIENT_INCLUDE_WHALE_TRANSACTION_H_
 #define WHALE_CLIENT_INCLUDE_WHALE_TRANSACTION_H_
 
@@ -24,9 +24,12 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
@@ -38,6 +41,10 @@ class SharedClient;
 
 class Transaction {
  public:
+  // In the order of the keys, with no value for a key that does not exist.
+  using Reads = absl::StatusOr<std::vector<std::optional<ReadResult>>>;
+  using ReadsDone = absl::AnyInvocable<void(Reads)>;
+
   explicit Transaction(Client* client) : client_(client) {}
   explicit Transaction(SharedClient* client) : shared_(client) {}
   Transaction(const Transaction&) = delete;
@@ -54,6 +61,10 @@ class Transaction {
   absl::StatusOr<ReadResult> Get(std::string_view key);
   // `done` runs inside this call if the cluster need not be asked.
   void GetAsync(std::string_view key, Client::ReadDone done);
+  // As a Get of each key, but the gets share their round trips. If one of them
+  // fails, the call fails and the transaction has read none of them.
+  Reads MultiGet(std::span<const std::string_view> keys);
+  void MultiGetAsync(std::span<const std::string_view> keys, ReadsDone done);
 
   // The last write of a key counts. Of `options`, only the TTL and `typed` may
   // be set; else Commit fails with kInvalidArgument.
@@ -85,6 +96,12 @@ class Transaction {
   // Returns nothing if the cluster must be asked.
   std::optional<absl::StatusOr<ReadResult>> Known(std::string_view key) const;
   absl::StatusOr<ReadResult> Remember(absl::StatusOr<Observation> observed);
+  // Returns the keys for which the cluster must be asked.
+  std::vector<std::string_view> Unknown(
+      std::span<const std::string_view> keys) const;
+  // `observed` has the unknown ones of `keys`.
+  Reads RememberAll(std::span<const std::string_view> keys,
+                    absl::StatusOr<std::vector<Observation>> observed);
   void Write(const Mutation& mutation);
   // Errors: the batch is not to be sent.
   absl::StatusOr<std::shared_ptr<Attempt>> BeginAttempt(Durability durability);

@@ -1,6 +1,6 @@
 """One class for each status that is a failure."""
 import enum
-from typing import Dict, Optional, Type
+from typing import Dict, Optional, Sequence, Type
 
 
 class WriteOutcome(enum.Enum):
@@ -13,6 +13,9 @@ class WriteOutcome(enum.Enum):
 class Error(Exception):
     """The base of all errors of this package. Its text names cause and cure."""
     outcome = WriteOutcome.UNKNOWN
+    # After put_many() and delete_many(): that of each key, in their order. Whatever the
+    # class is, some may be written. `outcome` is NOT_APPLIED only if none is.
+    outcomes: Sequence[WriteOutcome] = ()
 
 
 class InvalidArgument(Error, ValueError):

@@ -11,6 +11,7 @@ from ._other_grpc import guard_imports
 GET, PUT, DELETE, COMPARE_AND_PUT, DELETE_IF = 1, 2, 3, 4, 5
 SET_LIFETIME, LIST_KEYS, WAIT_REPLICATED = 6, 7, 8
 INCREMENT, APPEND, COUNT_KEYS, OBSERVE, SCAN, GET_MANY = 9, 10, 11, 12, 13, 14
+PUT_MANY, DELETE_MANY, OBSERVE_MANY = 15, 16, 17
 
 REPLICATED, KEEP_LIFETIME, ANY_REPLICA, SESSION, STALE = 1, 2, 4, 8, 16
 IF_ABSENT, IF_PRESENT, IF_VALUE, RETURN_OLD = 32, 64, 128, 256
@@ -26,7 +27,8 @@ class Operation(Structure):
                 ("version", c_uint64), ("lifetime_ms", c_int64),
                 ("timeout_ms", c_int64), ("most_keys", c_uint64),
                 ("end", c_char_p), ("end_bytes", c_size_t),
-                ("key_lengths", c_char_p), ("key_count", c_size_t)]
+                ("key_lengths", c_char_p), ("key_count", c_size_t),
+                ("value_lengths", c_char_p)]
 
 
 class Key(Structure):
@@ -66,6 +68,10 @@ class Batch(Structure):
                 ("timeout_ms", c_int64)]
 
 
+class Written(Structure):
+    _fields_ = [("status", c_int), ("outcome", c_int), ("message", c_char_p)]
+
+
 class Details(Structure):
     _fields_ = [("number", c_int64), ("old_value", c_void_p),
                 ("old_value_bytes", c_size_t), ("expires_unix_ms", c_int64),
@@ -74,7 +80,9 @@ class Details(Structure):
                 ("typed", c_int), ("wrong_type", c_int), ("watermark", c_uint64),
                 ("versions", POINTER(c_uint64)), ("version_count", c_size_t),
                 ("failed_condition", c_size_t), ("outcome", c_int),
-                ("reads", c_void_p), ("read_count", c_size_t)]
+                ("reads", c_void_p), ("read_count", c_size_t),
+                ("writes", POINTER(Written)), ("write_count", c_size_t),
+                ("watermarks", POINTER(c_uint64))]
 
 
 class Change(Structure):

@@ -6,6 +6,7 @@ from typing import Any, Dict, Optional, Sequence, Tuple, TypeVar, Union
 from . import _library as lib
 from ._changes import Changes, changes_of
 from ._errors import Conflict, Error, WrongType, error_of
+from ._many_writes import outcomes_of
 from ._reads import ClusterInfo
 from ._requests import RAISES, Request, Time, to_ms, to_timeout_ms, unsigned
 
@@ -172,7 +173,10 @@ def outcome(request: "Request[T]", result: Any) -> T:
         status == _FAILED_PRECONDITION and b"not an integer" not in result.message)
     if is_answer and request[1] is not RAISES:
         return request[1]
-    raise error_of(status, result.message, lib.details_of(result).outcome)
+    error = error_of(status, result.message, lib.details_of(result).outcome)
+    if isinstance(request[2], lib.Operation) and request[2].type in (lib.PUT_MANY, lib.DELETE_MANY):
+        error.outcomes = outcomes_of(result)
+    raise error
 
 
 def options_of(cluster: Union[str, Sequence[str]], timeout: Time,

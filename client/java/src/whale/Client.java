@@ -131,6 +131,32 @@ public final class Client implements AutoCloseable {
   }
 
   /**
+   * Stores each value under the key with the same index, without a TTL, at far less cost than one
+   * by one. The keys may be of any groups, and the writes are not atomic. Nothing is written if a
+   * key occurs twice.
+   *
+   * <p>The timeout applies to each write from its start, so a large call may take longer. The first
+   * failure stops the call, and {@link WhaleException#outcomes} tells which keys are written.
+   *
+   * @return the new versions in the order of the keys
+   */
+  public long[] putMany(List<byte[]> keys, List<byte[]> values) {
+    return writeMany(new ManyWrites(keys, Objects.requireNonNull(values, "values")), 0);
+  }
+
+  /** As {@link #putMany(List, List)}, and each key expires after the TTL. */
+  public long[] putMany(List<byte[]> keys, List<byte[]> values, Duration ttl) {
+    return writeMany(
+        new ManyWrites(keys, Objects.requireNonNull(values, "values")), millisOf("TTL", ttl));
+  }
+
+  /** Deletes keys as {@link #putMany(List, List)} writes them. Returns how many existed. */
+  public int deleteMany(List<byte[]> keys) {
+    long[] versions = writeMany(new ManyWrites(keys, null), 0);
+    return (int) Arrays.stream(versions).filter(version -> version != 0).count();
+  }
+
+  /**
    * Stores the value without a TTL, but only if the key has this version.
    *
    * @param version that of an entry or an earlier write, or 0 if the key must be absent
@@ -293,12 +319,16 @@ public final class Client implements AutoCloseable {
     return Math.max(1, time.toMillis());
   }
 
-  private static void checkLength(String name, byte[] bytes, int min, int max) {
+  static void checkLength(String name, byte[] bytes, int min, int max) {
     int length = Objects.requireNonNull(bytes, name).length;
     if (length < min || length > max) {
       throw new IllegalArgumentException(
           "the " + name + " has " + length + " bytes; it must have " + min + " to " + max);
     }
+  }
+
+  private long[] writeMany(ManyWrites writes, long ttlMs) {
+    return call(client -> writes.run(client, ttlMs, timeoutMs));
   }
 
   private Entry[] getPart(long client, int flags, byte[][] keys) {

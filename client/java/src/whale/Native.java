@@ -63,6 +63,14 @@ final class Native {
   static native long writeWithin(long client, int type, int flags, byte[] key, byte[] value,
       long number, long ttlMs, long timeoutMs);
 
+  /**
+   * Puts, or deletes if `valueLengths` is null. Fills in `versions` and `outcomes` from the index
+   * `first` on, also if it throws.
+   */
+  static native void writeMany(long client, byte[] joinedKeys, int[] keyLengths,
+      byte[] joinedValues, int[] valueLengths, long ttlMs, long timeoutMs, long[] versions,
+      byte[] outcomes, int first);
+
   static native void waitReplicated(long client, long timeoutMs);
 
   static native long openLock(long client, byte[] name, long ttlMs, int flags);

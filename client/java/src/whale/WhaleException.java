@@ -1,5 +1,9 @@
 package whale;
 
+import java.util.Arrays;
+import java.util.Collections;
+import java.util.List;
+
 /**
  * A failed call. Its message names the cause and the fix.
  *
@@ -59,6 +63,8 @@ public class WhaleException extends RuntimeException {
   private final Code code;
   /** See {@link #wasApplied()}. */
   private final boolean wasApplied;
+  /** See {@link #outcomes()}. Null after other calls. */
+  private WriteOutcome[] outcomes;
 
   WhaleException(Code code, boolean wasApplied, String message) {
     super(message);
@@ -74,5 +80,19 @@ public class WhaleException extends RuntimeException {
   /** Returns true if a write is known to have taken effect, and only its result was lost. */
   public boolean wasApplied() {
     return wasApplied;
+  }
+
+  /**
+   * Returns the outcome of each key of a {@link Client#putMany} or {@link Client#deleteMany}, in
+   * their order. If any key is or may be written, this is an {@link UnknownOutcomeException}. After
+   * other calls, the list is empty.
+   */
+  public List<WriteOutcome> outcomes() {
+    return outcomes == null ? Collections.emptyList()
+        : Collections.unmodifiableList(Arrays.asList(outcomes));
+  }
+
+  void setOutcomes(WriteOutcome[] newOutcomes) {
+    outcomes = newOutcomes;
   }
 }
