@@ -25,14 +25,14 @@ absl::Status Loader::Put(const std::string& key, std::string_view value,
     Turn(kLoaderWait);
   }
   WHALE_RETURN_IF_ERROR(status_);
-  const auto position = keys_.insert(key).first;
+  const std::string* const in_flight = &*keys_.insert(key).first;
   const uint64_t size = key.size() + value.size();
   bytes_in_flight_ += size;
   const std::string stored_key = key_prefix_ + key;
   retention_.Add(stored_key, options);
   client_.PutAsync(stored_key, value, options,
-                   [this, position, size](absl::StatusOr<WriteResult> put) {
-                     Done(position, size, put.status());
+                   [this, in_flight, size](absl::StatusOr<WriteResult> put) {
+                     Done(*in_flight, size, put.status());
                    });
   return absl::OkStatus();
 }
@@ -69,18 +69,18 @@ absl::Status Loader::Finish(const std::string& source,
                                : ")"));
 }
 
-void Loader::Done(std::set<std::string>::iterator position, uint64_t size,
+void Loader::Done(const std::string& key, uint64_t size,
                   const absl::Status& status) {
   if (status.ok()) {
     ++records_;
     bytes_ += size;
   } else if (status_.ok()) {
     status_ = absl::Status(status.code(),
-                           absl::StrCat("writing key ", QuotedInput(*position),
+                           absl::StrCat("writing key ", QuotedInput(key),
                                         " failed: ", status.message()));
   }
   bytes_in_flight_ -= size;
-  keys_.erase(position);
+  keys_.erase(keys_.find(key));
 }
 
 std::string Loader::SummaryText() const {
