@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 
@@ -59,12 +58,6 @@ std::string EscapeControls(std::string_view text, bool keeps_layout) {
 }
 
 }  // namespace
-
-bool IsUtf8(std::string_view bytes) {
-  // Most values are ASCII, for which the library takes six times as long.
-  const auto* const rest = std::ranges::find_if_not(bytes, absl::ascii_isascii);
-  return utf8::is_valid(rest, bytes.end());
-}
 
 std::string Printable(std::string_view bytes) {
   return EscapeControls(bytes, /*keeps_layout=*/true);

@@ -10,9 +10,6 @@
 
 namespace whale {
 
-// Returns true if `bytes` are valid UTF-8.
-bool IsUtf8(std::string_view bytes);
-
 // Escapes control characters but for tab and newline, the marks that reorder
 // text, and bytes that are not UTF-8: ESC becomes \x1b. Valid JSON stays valid,
 // and keeps its meaning. Backslashes stay, so a second pass changes nothing.

@@ -39,7 +39,7 @@ for file in usr/bin/whale usr/lib/systemd/system/whale-server.service \
     usr/lib/systemd/system/whale-redis.service usr/lib/sysusers.d/whale.conf \
     usr/lib/systemd/system/whale-backup.{service,timer} usr/share/whale/{scheduled_backup,push_access}.sh \
     usr/share/doc/whale/{README,CHANGELOG,operations}.md usr/share/doc/whale/example/host1.toml \
-    usr/share/doc/whale/licenses/{libcli11,libtomlplusplus,libutfcpp,libxxhash,nlohmann-json3}-dev \
+    usr/share/doc/whale/licenses/{libcli11,libsimdjson,libtomlplusplus,libutfcpp,libxxhash,nlohmann-json3}-dev \
     usr/share/java/whale.jar usr/lib/libwhale_jni.so usr/share/whale/ycsb/{WhaleDB.java,add_binding.sh} \
     "usr/share/maven-repo/whale/whale/$release/whale-$release"{.pom,.jar,-sources.jar} \
     usr/share/maven-repo/whale/whale/0.16.0/whale-0.16.0.{pom,jar} \

@@ -15,7 +15,7 @@ fi
 readonly PREFIX=$PWD/build/modern-libraries BUILD=$PWD/build/modern
 readonly PACKAGES=(gcc gxx sysroot_linux-64=2.34 pkg-config libgrpc libprotobuf libabseil gtest
   gmock spdlog cli11 nlohmann_json tomlplusplus prometheus-cpp libmicrohttpd gnutls openssl libcurl
-  liburing rdma-core xxhash libhiredis zlib utfcpp actionlint)
+  liburing rdma-core xxhash libhiredis zlib simdjson utfcpp actionlint)
 readonly TESTS=(c_client_test python_test python_programs_test tls_test renewal_test
   token_reload_test fast_failover_test channel_test setup_exchange_test client_sdk_test)
 

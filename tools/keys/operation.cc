@@ -16,6 +16,7 @@
 #include "tools/records/early_end.h"
 #include "tools/records/format_record.h"
 #include "tools/records/records.h"
+#include "tools/records/utf8.h"
 
 namespace whale::tools {
 namespace {

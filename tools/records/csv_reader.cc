@@ -8,6 +8,7 @@
 #include "common/printable.h"
 #include "common/status_macros.h"
 #include "tools/records/csv_writer.h"
+#include "tools/records/utf8.h"
 
 namespace whale::tools {
 namespace {

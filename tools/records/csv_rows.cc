@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/status_macros.h"
 #include "common/units.h"
+#include "tools/records/byte_runs.h"
 #include "tools/records/records.h"
 
 namespace whale::tools {
@@ -66,13 +67,11 @@ absl::Status CsvRows::ParseLine() {
       return absl::OkStatus();
     return AtLine(row_.line, "a quote is opened and never closed");
   }
-  size_t end = position_;
-  while (end + 1 < buffer_.size() && buffer_[end] != '\n' &&
-         buffer_[end] != '\r') {
-    ++end;
-  }
-  const std::string_view piece(&buffer_[position_], end + 1 - position_);
-  position_ = end + 1;
+  const std::string_view unread = std::string_view(buffer_).substr(position_);
+  const size_t run = OrdinaryBytes(
+      unread, [](auto at) { return at[0] == '\n' || at[0] == '\r'; });
+  const std::string_view piece = unread.substr(0, run + 1);
+  position_ += piece.size();
   if (row_bytes_ == 0) row_.is_quoted = piece.starts_with('"');
   if (csv_parse(&parser_, piece.data(), piece.size(), OnField, OnRowEnd,
                 this) != piece.size()) {

@@ -23,13 +23,13 @@ inline constexpr std::string_view kCsvHeader = "key,value,ttl_ms\n";
 inline constexpr std::string_view kSpreadsheetHeader =
     "\xEF\xBB\xBFkey,value,ttl_ms,key_base64,value_base64\n";
 
-std::string FormatCsv(std::string_view key, std::string_view value,
-                      uint64_t ttl_ms);
-std::string FormatForSpreadsheet(std::string_view key, std::string_view value,
-                                 uint64_t ttl_ms);
+void AppendCsv(std::string_view key, std::string_view value, uint64_t ttl_ms,
+               std::string* out);
+void AppendForSpreadsheet(std::string_view key, std::string_view value,
+                          uint64_t ttl_ms, std::string* out);
 
-// Removes the apostrophe that FormatForSpreadsheet has added, if any.
-std::string WithoutFormulaGuard(const std::string& cell);
+// Removes the apostrophe that AppendForSpreadsheet has added, if any.
+std::string WithoutFormulaGuard(std::string cell);
 
 }  // namespace whale::tools
 

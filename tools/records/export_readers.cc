@@ -60,12 +60,11 @@ ConsulReader::ConsulReader(ByteSource source, const Warn& warn)
       warn_(warn) {}
 
 absl::StatusOr<std::optional<KeyValue>> ConsulReader::Next() {
-  JsonObject object;
-  WHALE_ASSIGN_OR_RETURN(const bool found, objects_.Next(&object));
+  WHALE_ASSIGN_OR_RETURN(const bool found, objects_.Next(&object_));
   if (!found) return std::nullopt;
   const uint64_t line = objects_.line();
   WHALE_ASSIGN_OR_RETURN(const JsonMembers members,
-                         parser_.Parse(&object, line));
+                         parser_.Parse(&object_, line));
   // Its keys would be stored in base64.
   if (parser_.HasIgnored("mod_revision") || parser_.HasIgnored("kvs")) {
     return AtLine(line, "this is an export of etcd; give --format etcd");
@@ -122,11 +121,10 @@ absl::Status EtcdReader::ReadUntilValue() {
 
 absl::StatusOr<std::optional<KeyValue>> EtcdReader::ReadRecord() {
   while (true) {
-    JsonObject object;
-    WHALE_ASSIGN_OR_RETURN(const bool found, objects_.Next(&object));
+    WHALE_ASSIGN_OR_RETURN(const bool found, objects_.Next(&object_));
     if (!found) break;
     WHALE_ASSIGN_OR_RETURN(const JsonMembers members,
-                           parser_.Parse(&object, objects_.line()));
+                           parser_.Parse(&object_, objects_.line()));
     const bool is_reply =
         members.Find("header") != nullptr || members.Find("kvs") != nullptr;
     if (is_reply) {

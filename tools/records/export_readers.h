@@ -28,6 +28,7 @@ class ConsulReader final : public RecordReader {
 
  private:
   JsonSplitter objects_;
+  std::string object_;  // the latest one
   JsonMemberParser parser_;
   const Warn warn_;
   bool has_warned_of_flags_ = false;
@@ -52,6 +53,7 @@ class EtcdReader final : public RecordReader {
   absl::Status ReadUntilValue();
 
   JsonSplitter objects_;
+  std::string object_;  // the latest one
   JsonMemberParser parser_;
   const Warn warn_;
   const SkipLeased skip_leased_;

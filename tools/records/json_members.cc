@@ -1,101 +1,162 @@
 #include "tools/records/json_members.h"
 
-#include <nlohmann/json.hpp>
+#include <simdjson.h>
+
+#include <algorithm>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "common/printable.h"
+#include "common/units.h"
+#include "tools/records/json_splitter.h"
+#include "tools/records/utf8.h"
 
 namespace whale::tools {
-namespace {
 
-// Keeps the members of a record, and builds no tree of the others: a tree can
-// take many times the memory of its text.
-class RecordMembers final : public nlohmann::json_sax<nlohmann::json> {
+// Checks all of an object, and keeps its known members. It builds no tree of
+// the others: a tree can take many times the memory of its text.
+class JsonMemberParser::Walk {
  public:
-  RecordMembers(const std::set<std::string>& known,
-                std::map<size_t, std::string> long_strings, Warn on_ignored)
-      : known_(known),
-        long_strings_(std::move(long_strings)),
-        on_ignored_(std::move(on_ignored)) {}
+  explicit Walk(JsonMemberParser* owner) : owner_(owner) {}
 
-  JsonMembers Take() { return {std::move(members_)}; }
-
-  bool null() override { return Set({}); }
-  bool boolean(bool holds) override {
-    return Set({.text = holds ? "true" : "false"});
-  }
-  bool number_integer(number_integer_t number) override {
-    return !IsWanted() || Set({.text = absl::StrCat(number)});
-  }
-  bool number_unsigned(number_unsigned_t number) override {
-    return !IsWanted() || Set({.text = absl::StrCat(number)});
-  }
-  bool number_float(number_float_t number, const string_t&) override {
-    return !IsWanted() || Set({.text = absl::StrFormat("%f", number)});
-  }
-  bool string(string_t& text) override {
-    const auto apart = long_strings_.find(strings_++);
-    if (apart != long_strings_.end()) text = std::move(apart->second);
-    return !IsWanted() || Set({.is_string = true, .text = std::move(text)});
-  }
-  bool binary(binary_t&) override { return false; }
-  bool start_object(size_t) override { return Open(); }
-  bool start_array(size_t) override { return Open(); }
-  bool end_object() override { return --depth_ >= 0; }
-  bool end_array() override { return --depth_ >= 0; }
-  bool key(string_t& name) override {
-    ++strings_;
-    if (depth_ != 1) return true;
-    const bool is_known = known_.contains(name);
-    if (!is_known) on_ignored_(name);
-    name_ = is_known ? name : "";
-    return true;
-  }
-  bool parse_error(size_t, const std::string&,
-                   const nlohmann::json::exception&) override {
-    return false;
+  simdjson::error_code Read(std::string* text, JsonMembers* members) {
+    text->reserve(text->size() + simdjson::SIMDJSON_PADDING);
+    simdjson::ondemand::document document;
+    simdjson::ondemand::object object;
+    SIMDJSON_TRY(parser_.iterate(text->data(), text->size(), text->capacity())
+                     .get(document));
+    SIMDJSON_TRY(document.get_object().get(object));
+    return ReadObject(object, members);
   }
 
  private:
-  bool IsWanted() const { return depth_ == 1 && !name_.empty(); }
-  bool Set(JsonMember member) {
-    if (IsWanted()) members_[name_] = std::move(member);
-    return true;
-  }
-  bool Open() {
-    Set({.text = "?"});
-    ++depth_;
-    return true;
+  using Type = simdjson::ondemand::json_type;
+  using Value = simdjson::ondemand::value;
+
+  // `members` is nullptr for an object within the record.
+  simdjson::error_code ReadObject(simdjson::ondemand::object object,
+                                  JsonMembers* members) {
+    for (auto field : object) {
+      std::string_view name;
+      Value value;
+      SIMDJSON_TRY(field.unescaped_key().get(name));
+      SIMDJSON_TRY(CheckLength(name));
+      SIMDJSON_TRY(field.value().get(value));
+      SIMDJSON_TRY(ReadValue(
+          value, members == nullptr ? nullptr : owner_->Place(name, members)));
+    }
+    return simdjson::SUCCESS;
   }
 
-  const std::set<std::string>& known_;
-  std::map<size_t, std::string> long_strings_;  // as in JsonObject
-  Warn on_ignored_;                             // gets the member's name
-  size_t strings_ = 0;
-  std::map<std::string, JsonMember> members_;
-  std::string name_;  // of the member being read; empty: it is ignored
-  int depth_ = 0;
+  // simdjson checks only the values that it is asked for, so this also reads
+  // one that is not wanted, for which `member` is nullptr. The splitter has
+  // limited the depth.
+  simdjson::error_code ReadValue(Value value, JsonMember* member) {
+    Type type{};
+    std::string_view text = "?";
+    SIMDJSON_TRY(value.type().get(type));
+    if (type == Type::number) return ReadNumber(value, member);
+    if (type == Type::string) {
+      SIMDJSON_TRY(value.get_string().get(text));
+      SIMDJSON_TRY(CheckLength(text));
+    } else if (type == Type::object) {
+      simdjson::ondemand::object object;
+      SIMDJSON_TRY(value.get_object().get(object));
+      SIMDJSON_TRY(ReadObject(object, nullptr));
+    } else if (type == Type::array) {
+      SIMDJSON_TRY(ReadArray(value));
+    } else if (type == Type::boolean) {
+      bool holds = false;
+      SIMDJSON_TRY(value.get_bool().get(holds));
+      text = holds ? "true" : "false";
+    } else {
+      bool is_null = false;
+      SIMDJSON_TRY(value.is_null().get(is_null));
+      if (!is_null) return simdjson::INCORRECT_TYPE;
+      text = "";
+    }
+    if (member != nullptr) *member = {type == Type::string, std::string(text)};
+    return simdjson::SUCCESS;
+  }
+
+  simdjson::error_code ReadArray(Value value) {
+    simdjson::ondemand::array array;
+    SIMDJSON_TRY(value.get_array().get(array));
+    for (auto element : array) {
+      Value inner;
+      SIMDJSON_TRY(element.get(inner));
+      SIMDJSON_TRY(ReadValue(inner, nullptr));
+    }
+    return simdjson::SUCCESS;
+  }
+
+  static simdjson::error_code ReadNumber(Value value, JsonMember* member) {
+    if (int64_t number = 0; !value.get_int64().get(number)) {
+      if (member != nullptr) *member = {.text = absl::StrCat(number)};
+    } else if (uint64_t large = 0; !value.get_uint64().get(large)) {
+      if (member != nullptr) *member = {.text = absl::StrCat(large)};
+    } else {
+      double real = 0;
+      SIMDJSON_TRY(value.get_double().get(real));
+      if (member != nullptr) *member = {.text = absl::StrFormat("%f", real)};
+    }
+    return simdjson::SUCCESS;
+  }
+
+  static simdjson::error_code CheckLength(std::string_view text) {
+    return text.size() > JsonSplitter::kMaxTokenBytes ? simdjson::CAPACITY
+                                                      : simdjson::SUCCESS;
+  }
+
+  JsonMemberParser* const owner_;
+  simdjson::ondemand::parser parser_;  // keeps its buffers between objects
 };
 
-}  // namespace
+JsonMemberParser::JsonMemberParser(std::vector<std::string_view> known,
+                                   std::string hint, Warn warn)
+    : known_(std::move(known)),
+      hint_(std::move(hint)),
+      warn_(std::move(warn)),
+      walk_(std::make_unique<Walk>(this)) {}
 
-absl::StatusOr<JsonMembers> JsonMemberParser::Parse(JsonObject* object,
+JsonMemberParser::~JsonMemberParser() = default;
+
+absl::StatusOr<JsonMembers> JsonMemberParser::Parse(std::string* object,
                                                     uint64_t line) {
-  RecordMembers members(
-      known_, std::move(object->long_strings),
-      [this](const std::string& name) { WarnOfIgnored(name); });
-  if (nlohmann::json::sax_parse(object->text, &members)) return members.Take();
-  return AtLine(line, IsUtf8(object->text)
-                          ? "the object is not valid JSON"
-                          : "not UTF-8; save the file as UTF-8");
+  JsonMembers members;
+  members.named.reserve(known_.size());
+  switch (walk_->Read(object, &members)) {
+    case simdjson::SUCCESS:
+      return members;
+    case simdjson::CAPACITY:
+      return AtLine(line, JsonSplitter::kStringIsTooLong);
+    case simdjson::MEMALLOC:
+      return AtLine(line, "there is not enough memory to parse the object");
+    default:
+      return AtLine(line, IsUtf8(*object)
+                              ? "the object is not valid JSON"
+                              : "not UTF-8; save the file as UTF-8");
+  }
 }
 
-void JsonMemberParser::WarnOfIgnored(const std::string& name) {
-  // The names may be data, and then differ in each record.
+JsonMember* JsonMemberParser::Place(std::string_view name,
+                                    JsonMembers* members) {
+  const auto known = std::ranges::find(known_, name);
+  if (known == known_.end()) {
+    WarnOfIgnored(name);
+    return nullptr;
+  }
+  // Of two members with one name, the last one counts.
+  if (JsonMember* earlier = members->Find(name)) return earlier;
+  return &members->named.emplace_back(*known, JsonMember()).second;
+}
+
+void JsonMemberParser::WarnOfIgnored(std::string_view name) {
+  // The names may be data, and then be long and differ in each record.
   constexpr size_t kMaxNames = 20;
-  if (ignored_.size() > kMaxNames || ignored_.contains(name)) return;
-  ignored_.insert(name);
+  const std::string_view beginning = name.substr(0, kMaxKeyBytes);
+  if (ignored_.size() > kMaxNames || ignored_.contains(beginning)) return;
+  ignored_.emplace(beginning);
   warn_(ignored_.size() > kMaxNames
             ? "further members are ignored"
             : absl::StrCat("the member ", QuotedInput(name), " is ignored",

@@ -1,24 +1,23 @@
 #include "tools/records/json_reader.h"
 
-#include <nlohmann/json.hpp>
+#include <string_view>
 #include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "common/printable.h"
 #include "common/status_macros.h"
 #include "tools/records/export_readers.h"
 
 namespace whale::tools {
 namespace {
 
-absl::StatusOr<std::string> BytesOfMember(const JsonMembers& members,
-                                          const std::string& name,
-                                          uint64_t line) {
-  const auto* plain = members.Find(name);
-  if (plain != nullptr && plain->is_string) return plain->text;
-  const auto* base64 = members.Find(name + "_base64");
+// Takes the bytes out of `members`.
+absl::StatusOr<std::string> BytesOfMember(JsonMembers* members,
+                                          const char* name, uint64_t line) {
+  auto* plain = members->Find(name);
+  if (plain != nullptr && plain->is_string) return std::move(plain->text);
+  const auto* base64 = members->Find(absl::StrCat(name, "_base64"));
   std::string bytes;
   if (base64 != nullptr && base64->is_string &&
       absl::Base64Unescape(base64->text, &bytes)) {
@@ -31,16 +30,6 @@ absl::StatusOr<std::string> BytesOfMember(const JsonMembers& members,
   return AtLine(line,
                 absl::StrCat("neither a string \"", name,
                              "\" nor a base64 string \"", name, "_base64\""));
-}
-
-void AddMember(nlohmann::ordered_json* json, const std::string& name,
-               std::string_view bytes) {
-  if (IsUtf8(bytes)) {
-    (*json)[name] = std::string(bytes);
-  } else {
-    (*json)[name + "_base64"] =
-        absl::Base64Escape(absl::string_view(bytes.data(), bytes.size()));
-  }
 }
 
 }  // namespace
@@ -57,11 +46,11 @@ JsonReader::JsonReader(ByteSource source, const Warn& warn,
       refuses_exports_(refuses_exports) {}
 
 absl::StatusOr<std::optional<KeyValue>> JsonReader::Next() {
-  JsonObject object;
-  auto record = Read(&object);
+  object_.clear();
+  auto record = Read();
   // A reply of etcd has no "key", and may be too large to be parsed.
   if (!record.ok() && !has_looked_for_export_ &&
-      absl::StrContains(object.text, "\"mod_revision\"")) {
+      absl::StrContains(object_, "\"mod_revision\"")) {
     return absl::Status(
         record.status().code(),
         absl::StrCat(
@@ -71,21 +60,20 @@ absl::StatusOr<std::optional<KeyValue>> JsonReader::Next() {
   return record;
 }
 
-absl::StatusOr<std::optional<KeyValue>> JsonReader::Read(JsonObject* object) {
-  WHALE_ASSIGN_OR_RETURN(const bool more, objects_.Next(object));
+absl::StatusOr<std::optional<KeyValue>> JsonReader::Read() {
+  WHALE_ASSIGN_OR_RETURN(const bool more, objects_.Next(&object_));
   if (!more) return std::nullopt;
   const uint64_t line = objects_.line();
-  WHALE_ASSIGN_OR_RETURN(const JsonMembers members,
-                         parser_.Parse(object, line));
+  WHALE_ASSIGN_OR_RETURN(JsonMembers members, parser_.Parse(&object_, line));
   WHALE_RETURN_IF_ERROR(CheckIsNoExport(members, line));
   KeyValue record;
-  WHALE_ASSIGN_OR_RETURN(record.key, BytesOfMember(members, "key", line));
+  WHALE_ASSIGN_OR_RETURN(record.key, BytesOfMember(&members, "key", line));
   record.typed = members.Find("typed_value_base64") != nullptr &&
                  members.Find("value") == nullptr &&
                  members.Find("value_base64") == nullptr;
   WHALE_ASSIGN_OR_RETURN(
       record.value,
-      BytesOfMember(members, record.typed ? "typed_value" : "value", line));
+      BytesOfMember(&members, record.typed ? "typed_value" : "value", line));
   const auto* ttl = members.Find("ttl_ms");
   if (ttl != nullptr && !ttl->text.empty()) {
     const std::optional<uint64_t> ttl_ms = ParseTtlCount(ttl->text);
@@ -119,20 +107,6 @@ absl::Status JsonReader::CheckIsNoExport(const JsonMembers& members,
   }
   warn_(text);
   return absl::OkStatus();
-}
-
-std::string FormatJson(std::string_view key, std::string_view value,
-                       uint64_t ttl_ms, bool typed) {
-  nlohmann::ordered_json json;
-  AddMember(&json, "key", key);
-  if (typed) {
-    json["typed_value_base64"] =
-        absl::Base64Escape(absl::string_view(value.data(), value.size()));
-  } else {
-    AddMember(&json, "value", value);
-  }
-  if (ttl_ms != 0) json["ttl_ms"] = ttl_ms;
-  return json.dump() + "\n";
 }
 
 }  // namespace whale::tools

@@ -11,7 +11,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <string_view>
 
 #include "tools/records/json_members.h"
 #include "tools/records/json_splitter.h"
@@ -28,18 +27,16 @@ class JsonReader final : public RecordReader {
   absl::StatusOr<std::optional<KeyValue>> Next() override;
 
  private:
-  absl::StatusOr<std::optional<KeyValue>> Read(JsonObject* object);
+  absl::StatusOr<std::optional<KeyValue>> Read();
   absl::Status CheckIsNoExport(const JsonMembers& members, uint64_t line);
 
   JsonSplitter objects_;
+  std::string object_;  // the latest one
   JsonMemberParser parser_;
   Warn warn_;
   const bool refuses_exports_;
   bool has_looked_for_export_ = false;
 };
-
-std::string FormatJson(std::string_view key, std::string_view value,
-                       uint64_t ttl_ms, bool typed = false);
 
 }  // namespace whale::tools
 

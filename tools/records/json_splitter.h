@@ -10,7 +10,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -21,22 +20,16 @@
 
 namespace whale::tools {
 
-// The parser copies a token many times into an error message. So long strings
-// are decoded in parts, and kept apart from the text.
-struct JsonObject {
-  std::string text;  // has "" for each long string
-  // By their number, from 0, among all strings and names in the text.
-  std::map<size_t, std::string> long_strings;
-};
-
 class JsonSplitter {
  public:
   // Input beyond any of these is refused.
   static constexpr size_t kMaxObjectBytes = LineReader::kMaxLineBytes;
   static constexpr int kMaxDepth = 256;
-  // Of a decoded string, and of all that is outside the strings of an object.
-  // The largest value fits in base64.
+  // Of all that is outside the strings of an object, and of a decoded string,
+  // which the parser checks. The largest value fits in base64.
   static constexpr size_t kMaxTokenBytes = 6 * kMiB;
+  static constexpr std::string_view kStringIsTooLong =
+      "a string is longer than 6 MiB; a value has at most 4 MiB";
 
   explicit JsonSplitter(ByteSource source) : source_(std::move(source)) {}
   // Also splits the array that is the member `inner` of a top-level object.
@@ -45,34 +38,37 @@ class JsonSplitter {
   // {"in": [], "b": 2}.
   JsonSplitter(ByteSource source, const std::string& inner)
       : source_(std::move(source)), inner_name_("\"" + inner + "\"") {}
+  JsonSplitter(const JsonSplitter&) = delete;
+  JsonSplitter& operator=(const JsonSplitter&) = delete;
 
-  // Returns false at the end. Errors: kInvalidArgument, with the line; those of
-  // the source.
-  absl::StatusOr<bool> Next(JsonObject* object);
+  // Replaces `object` by the next one's text. Returns false at the end. Errors:
+  // kInvalidArgument, with the line; those of the source.
+  absl::StatusOr<bool> Next(std::string* object);
   // The line in which the last object began; the first is 1.
   uint64_t line() const { return object_line_; }
 
  private:
   static constexpr int kEnd = -1;
 
+  // Returns false at the end, and after an error of the source.
+  bool Fill();
   // Returns the next byte; kEnd also after an error of the source.
   int Get();
   // Begins the object's text. Returns false at the end.
-  absl::StatusOr<bool> FindObject(JsonObject* object);
+  absl::StatusOr<bool> FindObject(std::string* object);
   // Returns true if `text` ends with the inner array's name and bracket.
   bool OpensInnerArray(std::string_view text) const;
-  absl::Status CopyObject(JsonObject* object);
-  absl::Status CopyString(size_t number, JsonObject* object);
-  absl::Status Decode(const std::string& part, std::string* decoded) const;
-  absl::Status Refuse(const std::string& why) const;
+  absl::Status CopyObject(std::string* object);
+  // Copies what follows the opening quote, with the closing one.
+  absl::Status CopyString(std::string* object);
+  absl::Status Refuse(std::string_view why) const;
 
   ByteSource source_;
   std::string inner_name_;  // in quotes; empty: none
   absl::Status source_status_;
   std::string buffer_;
-  size_t position_ = 0;  // in buffer_
+  std::string_view unread_;  // in buffer_
   int previous_ = 0;
-  uint64_t object_bytes_ = 0;  // read since the object began
   uint64_t line_ = 1;
   uint64_t object_line_ = 1;
   bool is_in_array_ = false;

@@ -34,14 +34,15 @@ class TsvReader final : public RecordReader {
   void WarnOnce(const std::string& what);
 
   LineReader lines_;
+  std::string line_;  // the latest one
   const Warn warn_;
   std::set<std::string> warned_;
   uint64_t records_ = 0;
   bool is_first_value_empty_ = false;
 };
 
-std::string FormatTsv(std::string_view key, std::string_view value,
-                      uint64_t ttl_ms, bool typed = false);
+void AppendTsv(std::string_view key, std::string_view value, uint64_t ttl_ms,
+               bool typed, std::string* out);
 
 }  // namespace whale::tools
 
