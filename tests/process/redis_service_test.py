@@ -109,6 +109,27 @@ class GatewayTest(TestCase):
             connection.sendall(b"PING\r\n")
             self.assertEqual(replies.readline(), b"+PONG\r\n")
 
+    def test_split_hash_example_keeps_its_parts_small(self):
+        self.serving_cluster().start_gateway(FIRST, *PATIENT)
+        code = re.search(r"```python\n(.*?)```", example("Split a large hash"), re.S)[1]
+        program = {}
+        wait_for("the gateway", lambda: increments(self.client(FIRST)))
+        exec(code, program)
+        self.assertEqual(program["views"], {b"/home": b"1"})
+
+        parts = {part: {} for part in program["parts"]}
+        for number in range(30_000):
+            field = f"/page/{number:033}"
+            parts[program["part_of"](field)][field] = 1
+        self.assertLess(max(map(len, parts.values())) * 42, 4000)
+        pipeline = program["client"].pipeline(transaction=False)
+        for part, fields in parts.items():
+            pipeline.hset(part, mapping=fields)
+        pipeline.execute()
+        exec(code, program)
+        self.assertEqual((len(program["views"]), program["views"][b"/home"]), (30_001, b"2"))
+        self.assertEqual(program["client"].delete(*parts), len(parts))
+
     def test_sentinel_example_continues(self):
         gateways, _ = self.follow(self.serving_cluster(), "Sentinel")
         wait_for("a first probe", lambda: self.client(FIRST).sentinel_masters())
