@@ -1,6 +1,6 @@
 """One class for each status that is a failure."""
 import enum
-from typing import Dict, Optional, Sequence, Type
+from typing import Dict, Optional, Sequence, Type, cast
 
 
 class WriteOutcome(enum.Enum):
@@ -15,7 +15,7 @@ class Error(Exception):
     outcome = WriteOutcome.UNKNOWN
     # After put_many() and delete_many(): that of each key, in their order. Whatever the
     # class is, some may be written. `outcome` is NOT_APPLIED only if none is.
-    outcomes: Sequence[WriteOutcome] = ()
+    outcomes = cast(Sequence[WriteOutcome], ())
 
 
 class InvalidArgument(Error, ValueError):
