@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/hash.h"
+#include "proto/get_bundle.h"
 #include "whale/write_outcome.h"
 
 namespace whale::sim {
@@ -175,13 +176,17 @@ void Workload::SubmitRandom(size_t position) {
   const bool has_further = !writes && options_.further_gets > 0 &&
                            random.Chance(options_.further_gets);
   const uint64_t count = has_further ? 2 + random.Below(5) : 1;
+  const bool wants_heads =
+      !writes && options_.heads > 0 && random.Chance(options_.heads);
   const auto left = std::make_shared<uint64_t>(count);
   for (uint64_t i = 0; i < count; ++i) {
     if (i > 0) operation.key = keys_[random.Below(keys_.size())];
-    Submit(position, operation, name, /*final_read=*/false,
-           [this, position, left](size_t) {
-             if (--*left == 0) Next(position);
-           });
+    Submit(
+        position, operation, name, /*final_read=*/false,
+        [this, position, left](size_t) {
+          if (--*left == 0) Next(position);
+        },
+        wants_heads);
   }
 }
 
@@ -192,7 +197,8 @@ int64_t Workload::Stamp() {
 
 void Workload::Submit(size_t position, const Operation& operation,
                       std::string_view value_name, bool final_read,
-                      std::function<void(size_t number)> done) {
+                      std::function<void(size_t number)> done,
+                      bool wants_head) {
   static constexpr checkers::OperationType kTypes[] = {
       checkers::OperationType::kGet, checkers::OperationType::kPut,
       checkers::OperationType::kDelete, checkers::OperationType::kCompareAndPut,
@@ -211,7 +217,12 @@ void Workload::Submit(size_t position, const Operation& operation,
   record.replica = operation.replica;
   record.invoked = Stamp();
   if (world_->tracing()) {
-    world_->Print(absl::StrCat("  ask: ", checkers::ToString(record)));
+    world_->Print(absl::StrCat("  ask: ", checkers::ToString(record),
+                               wants_head ? " (head)" : ""));
+  }
+  if (options_.heads > 0 && !value_name.empty()) {
+    names_by_head_[{std::string(operation.value.substr(0, wire::kHeadBytes)),
+                    operation.value.size()}] = value_name;
   }
   const size_t number = history_->Invoke(std::move(record));
   ++operations_;
@@ -223,12 +234,29 @@ void Workload::Submit(size_t position, const Operation& operation,
     Finish(number, result);
     done(number);
   };
-  if (operation.type == OperationType::kGet && options_.further_gets > 0) {
+  if (wants_head) {
+    client.node->core()->Head(operation.key,
+                              {.timeout_ns = operation.timeout_ns,
+                               .replica = operation.replica,
+                               .read_level = operation.read_level,
+                               .any_replica = operation.any_replica},
+                              std::move(finish));
+    client.node->Wake();
+  } else if (operation.type == OperationType::kGet &&
+             options_.further_gets > 0) {
     gets_.Start(client.node->core(), operation, std::move(finish));
     client.node->Wake();
   } else {
     client.node->Submit(operation, std::move(finish));
   }
+}
+
+std::string Workload::NameOfHead(const OperationResult& head) const {
+  const size_t length = head.value.size() + head.omitted_bytes;
+  const auto known = names_by_head_.find({head.value, length});
+  if (known != names_by_head_.end()) return known->second;
+  return absl::StrCat("damaged head of ", length, " bytes, hash ",
+                      HashKey(head.value));
 }
 
 void Workload::Finish(size_t number, const OperationResult& result) {
@@ -242,7 +270,10 @@ void Workload::Finish(size_t number, const OperationResult& result) {
       record.answer = Answer::kOk;
       record.version = result.version;
       record.copies = result.copies;
-      if (is_get) record.value = NameOfValue(result.value);
+      if (is_get) {
+        record.value = result.omitted_bytes > 0 ? NameOfHead(result)
+                                                : NameOfValue(result.value);
+      }
       break;
     case absl::StatusCode::kNotFound:
       record.answer = Answer::kNotFound;

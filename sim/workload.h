@@ -3,8 +3,9 @@
 // Each client keeps several asynchronous operations in flight. Every value
 // written is unique: it begins with its name, the rest follows from the name,
 // and every value read is checked against that, so the history holds names
-// only. Clients can be killed: their unfinished operations then have an
-// unknown outcome.
+// only. The head of a value has its name too, so the history has a read of a
+// head as a get. Clients can be killed: their unfinished operations then have
+// an unknown outcome.
 //
 // Thread-safety: none. Ownership: cluster and history outlive the workload.
 #ifndef WHALE_SIM_WORKLOAD_H_
@@ -16,6 +17,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "client/testing/get_calls.h"
@@ -47,6 +49,7 @@ struct WorkloadOptions {
   double any_replica = 0.3;
   double pinned_replica = 0.3;
   double further_gets = 0;  // share of the gets that start together with others
+  double heads = 0;         // share of the gets that ask only for the head
   double weak = 0.05;
   double full_durability = 0.05;
 };
@@ -88,7 +91,7 @@ class Workload {
   // `done` gets its number there.
   void Submit(size_t position, const client::Operation& operation,
               std::string_view value_name, bool final_read,
-              std::function<void(size_t number)> done);
+              std::function<void(size_t number)> done, bool wants_head = false);
   // The time for the history. Strictly growing, so that no two events are taken
   // for simultaneous.
   int64_t Stamp();
@@ -103,6 +106,8 @@ class Workload {
 
   void Next(size_t position);
   void SubmitRandom(size_t position);
+  // As NameOfValue, for the head of a value.
+  std::string NameOfHead(const client::OperationResult& head) const;
   void Finish(size_t number, const client::OperationResult& result);
 
   Cluster* const cluster_;
@@ -112,6 +117,8 @@ class Workload {
   std::vector<std::string> keys_;
   // A version that some client was told, by name of the key.
   std::map<std::string, uint64_t> seen_versions_;
+  // The names of written values, by their head and length.
+  std::map<std::pair<std::string, size_t>, std::string> names_by_head_;
   client::GetCalls gets_;
   std::vector<Client> clients_;
   bool stopped_ = false;

@@ -18,6 +18,7 @@ struct ValueView {
   uint64_t lifetime_ms = 0;
   uint64_t expires_ms = 0;
   bool typed = false;
+  uint32_t omitted_bytes = 0;
   std::string* owner = nullptr;  // of just this value, if any; may be taken
   uint64_t watermark = 0;
 };

@@ -8,6 +8,7 @@
 #ifndef WHALE_CLIENT_CORE_MAP_UPDATES_H_
 #define WHALE_CLIENT_CORE_MAP_UPDATES_H_
 
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -35,7 +36,7 @@ class MapUpdates {
   MapUpdates(Env* env, ValueMemory* memory, ClusterView* cluster,
              HeldTicket* ticket, Dispatcher* dispatcher,
              Connections* connections, const HomeReads* home_reads,
-             GetBundler* bundler)
+             std::array<GetBundler*, 2> bundlers)
       : env_(*env),
         memory_(*memory),
         cluster_(*cluster),
@@ -43,7 +44,7 @@ class MapUpdates {
         dispatcher_(*dispatcher),
         connections_(*connections),
         home_reads_(*home_reads),
-        bundler_(*bundler) {}
+        bundlers_(bundlers) {}
 
   // As those of Core.
   void OnMap(const proto::ClusterMap& map);
@@ -71,7 +72,7 @@ class MapUpdates {
   Dispatcher& dispatcher_;
   Connections& connections_;
   const HomeReads& home_reads_;
-  GetBundler& bundler_;
+  const std::array<GetBundler*, 2> bundlers_;
 
   int64_t older_since_ns_ = INT64_MAX;  // the coordinator has older maps
   bool is_cluster_replaced_ = false;

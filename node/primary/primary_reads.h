@@ -43,7 +43,8 @@ class PrimaryReads {
 
   void Answer(const Get& get);
   [[gnu::noinline]] void AnswerOnceConfirmed(const Get& get);
-  [[gnu::noinline]] void AnswerBundle(const Get& bundle);
+  [[gnu::always_inline]] inline void AnswerKey(const Get& get, bool wants_head);
+  [[gnu::noinline]] void AnswerBundleOrHead(const Get& get);
   [[gnu::noinline]] void AwaitTime(const Get& get,
                                    const logstore::RecordHeader& record);
   void ServeAfterTime();

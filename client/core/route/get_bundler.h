@@ -31,6 +31,7 @@ struct GetRequest {
   GetOptions options;
   int64_t deadline_ns = 0;
   const void* name = nullptr;  // as Caller::name
+  bool wants_heads = false;    // see wire::kHeadOnly
   // The rest is for single gets. If a value above this limit needs the client's
   // buffer, the result is kOutOfRange, with the length as its version.
   uint32_t max_value_bytes = 0;
@@ -55,7 +56,8 @@ class GetBundler {
     bool is_canceled = false;
   };
 
-  GetBundler(bool has_long_messages, Send send);
+  // `wants_heads`: all its gets ask only for the heads of their values.
+  GetBundler(bool has_long_messages, Send send, bool wants_heads = false);
 
   void Add(std::string_view key, uint32_t shard, const GetOptions& options,
            int64_t deadline_ns, const Target& target);
@@ -106,6 +108,7 @@ class GetBundler {
   void OnSizes(size_t bytes, size_t values);
 
   const size_t reply_bytes_;  // that a bundle aims at
+  const bool wants_heads_;
   Send send_;
   std::deque<Bundle> bundles_;
   std::vector<Bundle*> free_;
