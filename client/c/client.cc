@@ -158,6 +158,8 @@ void StartOn(Client* sdk, const Request& request, absl::Duration timeout,
       return sdk->GetAsync(request.key, request.read, std::move(finish));
     case WHALE_GET_MANY:
       return StartManyGets(sdk, request, caller, std::move(finish));
+    case WHALE_HEAD:
+      return sdk->HeadAsync(request.key, request.read, std::move(finish));
     case WHALE_OBSERVE:
       return sdk->ObserveAsync(request.key, request.read, std::move(finish));
     case WHALE_OBSERVE_MANY:
@@ -245,6 +247,8 @@ void whale_client::Run(const whale::c::Request& request,
       return result->Set(sdk->Get(request.key, request.read));
     case WHALE_GET_MANY:
       return result->Set(whale::c::RunManyGets(sdk.get(), request));
+    case WHALE_HEAD:
+      return result->Set(sdk->Head(request.key, request.read));
     case WHALE_OBSERVE:
       return result->Set(sdk->Observe(request.key, request.read));
     case WHALE_OBSERVE_MANY:

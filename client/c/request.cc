@@ -56,6 +56,7 @@ absl::StatusOr<Traits> TraitsOf(uint32_t type) {
     case 0:
       return absl::InvalidArgumentError("the operation has no type");
     case WHALE_GET:
+    case WHALE_HEAD:
     case WHALE_GET_MANY:
     case WHALE_OBSERVE:
     case WHALE_OBSERVE_MANY:
@@ -311,6 +312,7 @@ Mutation Request::mutation() const {
       made.pieces = pieces;
       break;
     case WHALE_GET:
+    case WHALE_HEAD:
     case WHALE_LIST_KEYS:
     case WHALE_WAIT_REPLICATED:
     case WHALE_COUNT_KEYS:

@@ -69,6 +69,13 @@ void Result::Set(absl::StatusOr<ReadResult> answer) {
   SetValue(std::move(answer->value));
 }
 
+void Result::Set(absl::StatusOr<HeadResult> answer) {
+  if (!answer.ok()) return Set(std::move(answer).status());
+  details_.number = answer->value_bytes;
+  Set(absl::StatusOr<ReadResult>(ReadResult{
+      "", answer->version, answer->lifetime, answer->expires, answer->typed}));
+}
+
 void Result::Set(absl::StatusOr<Observation> answer) {
   if (!answer.ok()) return Set(std::move(answer).status());
   details_.watermark = answer->watermark;

@@ -31,6 +31,7 @@ class Result : public whale_result {
   void Set(absl::Status answer);
   void Set(absl::StatusOr<WriteResult> answer);
   void Set(absl::StatusOr<ReadResult> answer);
+  void Set(absl::StatusOr<HeadResult> answer);
   void Set(absl::StatusOr<ListResult> answer);
   void Set(absl::StatusOr<ScanResult> answer);
   void Set(absl::StatusOr<Observation> answer);

@@ -234,6 +234,30 @@ JNIEXPORT jobject Java_whale_Native_getWithin(JNIEnv* env, jclass, jlong client,
   return Get(env, client, flags, key, timeout_ms);
 }
 
+// It returns numbers, because the jar of 0.20.0 has no class Head that
+// `initialize` could find.
+JNIEXPORT jlongArray Java_whale_Native_head(JNIEnv* env, jclass, jlong client,
+                                            jint flags, jbyteArray key,
+                                            jlong timeout_ms) {
+  const Bytes bytes(env, key);
+  const Result got =
+      Read(env, client,
+           {.size = sizeof(whale_operation),
+            .type = WHALE_HEAD,
+            .flags = static_cast<uint32_t>(flags) | WHALE_WITH_TIMEOUT,
+            .key = bytes.data(),
+            .key_bytes = bytes.size(),
+            .timeout_ms = timeout_ms});
+  if (got == nullptr) return nullptr;
+  const whale_details& details = *whale_details_of(got.get());
+  const jlong facts[] = {static_cast<jlong>(got->version), details.number,
+                         got->lifetime_ms, details.typed};
+  jlongArray array = env->NewLongArray(std::size(facts));
+  if (array != nullptr)
+    env->SetLongArrayRegion(array, 0, std::size(facts), facts);
+  return array;
+}
+
 JNIEXPORT jobjectArray Java_whale_Native_getManyWithin(
     JNIEnv* env, jclass, jlong client, jint flags, jobjectArray keys,
     jbyteArray joined, jintArray key_lengths, jlong timeout_ms) {

@@ -35,7 +35,8 @@ void SetExpires(absl::Time expires, Operation* operation) {
       LifetimeMs(std::max(expires - absl::Now(), absl::Milliseconds(1)));
 }
 
-void SetExpiry(const OperationResult& result, ReadResult* read) {
+template <typename Read>
+void SetExpiry(const OperationResult& result, Read* read) {
   read->lifetime = absl::Milliseconds(result.lifetime_ms);
   read->expires = ExpiryOfGet(result.lifetime_ms, result.expires_ms);
 }
@@ -188,6 +189,16 @@ absl::StatusOr<WriteResult> ToWriteResult(OperationResult&& result) {
     written.number = ParseInteger(result.value).value_or(0);
   }
   return written;
+}
+
+absl::StatusOr<HeadResult> ToHeadResult(const OperationResult& result) {
+  if (!result.status.ok()) return result.status;
+  HeadResult head{.version = result.version,
+                  .value_bytes = static_cast<uint32_t>(result.value.size()) +
+                                 result.omitted_bytes,
+                  .typed = result.typed};
+  if (result.lifetime_ms != 0) SetExpiry(result, &head);
+  return head;
 }
 
 // Fills in the result where it is returned, so the value moves once.

@@ -31,6 +31,7 @@ BatchRequest MakeBatch(const Batch& batch);
 
 absl::StatusOr<WriteResult> ToWriteResult(OperationResult&& result);
 absl::StatusOr<ReadResult> ToReadResult(OperationResult&& result);
+absl::StatusOr<HeadResult> ToHeadResult(const OperationResult& result);
 // `cursor` and `counts`: as in CursorAfterPage.
 absl::StatusOr<ListResult> ToListResult(const OperationResult& listed_page,
                                         std::string_view cursor,

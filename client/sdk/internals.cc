@@ -26,6 +26,13 @@ void ClientInternals::GetInto(Client& client, std::string_view key,
   impl.GetInto(key, impl.GetOptionsOf(options), sink, index, max_value_bytes);
 }
 
+void ClientInternals::Head(Client& client, std::string_view key,
+                           const ReadOptions& options, client::Done&& done) {
+  Client::Impl& impl = *client.impl_;
+  impl.core().Head(key, impl.GetOptionsOf(options),
+                   impl.Later(std::move(done)));
+}
+
 void ClientInternals::Submit(Client& client, client::Operation operation,
                              client::Done&& done,
                              const std::optional<absl::Duration>& timeout) {

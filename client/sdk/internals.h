@@ -31,6 +31,9 @@ class ClientInternals {
   static void GetInto(Client& client, std::string_view key,
                       const ReadOptions& options, client::ReadSink* sink,
                       uint32_t index, uint32_t max_value_bytes = 0);
+  // As HeadAsync, with the result of Core::Head.
+  static void Head(Client& client, std::string_view key,
+                   const ReadOptions& options, client::Done&& done);
   // Starts an operation that has no public call, by default with the client's
   // timeout. `done` runs inside Poll.
   static void Submit(Client& client, client::Operation operation,

@@ -72,6 +72,22 @@ Client::~Client() {
   impl_.reset();
 }
 
+absl::StatusOr<HeadResult> Client::Head(std::string_view key,
+                                        const ReadOptions& options) {
+  return client::ToHeadResult(impl_->Await([&](Impl::Done&& done) {
+    impl_->core().Head(key, impl_->GetOptionsOf(options), std::move(done));
+  }));
+}
+
+void Client::HeadAsync(std::string_view key, const ReadOptions& options,
+                       HeadDone done) {
+  ClientInternals::Head(
+      *this, key, options,
+      [done = std::move(done)](const OperationResult& result) mutable {
+        done(client::ToHeadResult(result));
+      });
+}
+
 absl::StatusOr<ReadResult> Client::Get(std::string_view key,
                                        const ReadOptions& options) {
   return client::ToReadResult(

@@ -128,6 +128,14 @@ absl::StatusOr<WriteResult> SharedClient::CompareAndPutPieces(
                 .options = options});
 }
 
+absl::StatusOr<HeadResult> SharedClient::Head(std::string_view key,
+                                              const ReadOptions& options) {
+  return sharing_->Await<absl::StatusOr<HeadResult>>(
+      [&](Client* client, auto done) {
+        client->HeadAsync(key, options, done);
+      });
+}
+
 absl::StatusOr<ReadResult> SharedClient::Get(std::string_view key,
                                              const ReadOptions& options) {
   return sharing_->Await<absl::StatusOr<ReadResult>>(

@@ -106,6 +106,10 @@ final class ClientChecks {
   private static void ttls() {
     long version = client.put(KEY, KEY, Duration.ofMinutes(90));
     Check.equal(client.get(KEY).ttl().get().toHours(), 1L);
+    Check.equal(client.head(KEY).ttl().get().toHours(), 1L);
+    Check.equal(client.head(KEY).version(), version);
+    Check.equal(client.head(KEY, ReadOption.ANY_REPLICA).valueBytes(), KEY.length);
+    Check.that(!client.head(KEY).isTyped() && client.head(Check.bytes("never written")) == null);
     client.compareAndPut(KEY, version, KEY, Duration.ofMinutes(150));
     Check.equal(client.getMany(List.of(KEY)).get(0).ttl().get().toHours(), 2L);
     client.put(KEY, KEY);

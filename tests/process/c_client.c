@@ -151,7 +151,8 @@ static void LaterProgramsWorkUnlessTheyUseNewMembers(whale_client *client) {
 // A negative timeout has passed, so no healthy cluster can hide that it counts.
 static void OperationsHaveTheirOwnTimeouts(whale_client *client) {
   const uint32_t types[] = {WHALE_GET,       WHALE_PUT,        WHALE_OBSERVE,
-                            WHALE_LIST_KEYS, WHALE_COUNT_KEYS, WHALE_SCAN};
+                            WHALE_LIST_KEYS, WHALE_COUNT_KEYS, WHALE_SCAN,
+                            WHALE_HEAD};
   for (size_t i = 0; i < sizeof(types) / sizeof(*types); ++i) {
     CHECK(whale_put(client, "timed", 5, "", 0, NULL) == WHALE_OK);
     whale_operation operation = Operation(types[i], "timed", "");

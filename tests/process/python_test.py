@@ -134,6 +134,20 @@ class ClientTest(unittest.TestCase):
         client.put("absent", "")
         self.assertIs(client.delete("absent"), True)
 
+    def test_head_tells_all_but_the_value(self):
+        client = self.client
+        for length in (0, 8, 9, 4 << 20):
+            version = client.put("h", bytes(length))
+            self.assertEqual(client.head("h"), (version, length, None, None, False))
+        client.write(whale.Put("h", bytes(50_000), ttl=3600, typed=True))
+        head = client.head("h", consistency="session", any_replica=True)
+        self.assertEqual((head.value_bytes, head.typed), (50_000, True))
+        self.assertTrue(0 < head.ttl <= 3601 and head.expires > 0)
+        client.delete("h")
+        self.assertIsNone(client.head("h"))
+        with self.assertRaisesRegex(whale.InvalidArgument, "keys have 1 to"):
+            client.head("")
+
     def test_conditions(self):
         client = self.client
         client.delete("c")
@@ -466,6 +480,8 @@ class AioTest(unittest.IsolatedAsyncioTestCase):
         version = await client.put("a", EVERY_BYTE, ttl=60)
         entry = await client.get_entry("a")
         self.assertEqual(entry[:2], (EVERY_BYTE, version))
+        head, absent = await asyncio.gather(client.head("a"), client.head("never written"))
+        self.assertEqual((head[:2], absent), ((version, len(EVERY_BYTE)), None))
         self.assertIsNone(await client.compare_and_put("a", 0, "x"))
         self.assertTrue(await client.compare_and_put("a", version, "x"))
         self.assertTrue(await client.set_ttl("a", None))

@@ -147,6 +147,7 @@ TEST(SharedClientTest, HasAllCallsAndCloseEndsThoseThatWait) {
   EXPECT_EQ(client->Increment("{a}1", 4).value().number, 5);
   EXPECT_EQ(client->Append("{a}1", "0").value().number, 2);
   EXPECT_TRUE(client->SetLifetime("{a}1", absl::Hours(1)).ok());
+  EXPECT_EQ(client->Head("{a}1").value().value_bytes, 2u);
   const std::vector<std::string_view> keys = {"{a}1", "{a}2"};
   EXPECT_TRUE(client->PutPieces("{a}3", keys).ok());
   Transaction transaction(client.get());

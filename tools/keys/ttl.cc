@@ -24,7 +24,7 @@ struct TtlFlags {
 };
 
 int PrintLifetime(const std::string& key,
-                  const absl::StatusOr<ReadResult>& result, bool json) {
+                  const absl::StatusOr<HeadResult>& result, bool json) {
   if (!result.ok()) return PrintOutcome(result.status());
   if (json) {
     nlohmann::ordered_json out = KeyJson(key);
@@ -53,7 +53,7 @@ int RunTtl(const TtlFlags& flags, bool sets) {
   const auto client = ConnectTo(flags.cluster);
   if (!client.ok()) return PrintError(client.status());
   if (!sets) {
-    return PrintLifetime(flags.key, (*client)->Get(flags.key), flags.json);
+    return PrintLifetime(flags.key, (*client)->Head(flags.key), flags.json);
   }
   return PrintWrite(flags.key,
                     (*client)->SetLifetime(flags.key, lifetime, flags.write),

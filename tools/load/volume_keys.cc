@@ -56,11 +56,12 @@ absl::StatusOr<VolumeKeyLoader::Target*> VolumeKeyLoader::TargetOf(
   const auto known = targets_.find(name);
   if (known != targets_.end()) return &known->second;
   const std::string key = HeadKeyOf(name);
-  WHALE_ASSIGN_OR_RETURN(const Observation head, client_->Observe(key));
+  const absl::StatusOr<HeadResult> head = client_->Head(key);
+  if (!head.ok() && !absl::IsNotFound(head.status())) return head.status();
   Target& target = targets_[name];
-  if (head.found) {
-    target.exists = IsLiveVolumeHead(key, head.found->value.size());
-    target.head_version = head.found->version;
+  if (head.ok()) {
+    target.exists = IsLiveVolumeHead(key, head->value_bytes);
+    target.head_version = head->version;
   }
   return &target;
 }

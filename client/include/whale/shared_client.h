@@ -85,6 +85,8 @@ class SharedClient {
       std::span<const std::string_view> pieces,
       const WriteOptions& options = {});
 
+  absl::StatusOr<HeadResult> Head(std::string_view key,
+                                  const ReadOptions& options = {});
   absl::StatusOr<ReadResult> Get(std::string_view key,
                                  const ReadOptions& options = {});
   absl::StatusOr<std::vector<absl::StatusOr<ReadResult>>> MultiGet(

@@ -23,7 +23,7 @@ from ._library import version as _version
 from ._lock import Lock
 from ._mutations import (Append, Delete, Increment, Mutation, Put, SetTtl,
                          WriteResult)
-from ._reads import (ClusterInfo, Condition, KeyCount, KeyPage, ListedKey,
+from ._reads import (ClusterInfo, Condition, HeadResult, KeyCount, KeyPage, ListedKey,
                      Observation, ReadResult)
 from ._requests import Entry
 from ._scans import ScanEntry, ScanPage
@@ -37,6 +37,7 @@ __all__ = [
     "Aborted", "AlreadyExists", "Append", "BatchResult", "Change", "Changes",
     "Client", "ClusterInfo", "Condition", "Conflict", "DataLoss",
     "DeadlineExceeded", "Delete", "Entry", "Error", "FailedPrecondition",
+    "HeadResult",
     "Increment", "Internal", "InvalidArgument", "KeyCount", "KeyPage",
     "Lock", "LockLost", "LockTimeout",
     "ListedKey", "Mutation", "NotFound", "Observation", "OutOfRange",

@@ -24,6 +24,15 @@ class ReadResult(NamedTuple):
         return members_of(self.value, self.typed)
 
 
+class HeadResult(NamedTuple):
+    """A ReadResult with the value's length in place of the value."""
+    version: int
+    value_bytes: int
+    ttl: Optional[float]
+    expires: Optional[float]
+    typed: bool
+
+
 class Condition(NamedTuple):
     """What a key must have for a commit to take effect."""
     key: Data
@@ -83,6 +92,12 @@ def _read_result(result: Any) -> ReadResult:
                       seconds_of(details.expires_unix_ms), bool(details.typed))
 
 
+def _head_result(result: Any) -> HeadResult:
+    details = lib.details_of(result)
+    return HeadResult(result.version, details.number, seconds_of(result.lifetime_ms),
+                      seconds_of(details.expires_unix_ms), bool(details.typed))
+
+
 def _cursor(result: Any) -> str:
     return string_at(result.value, result.value_bytes).decode()
 
@@ -115,6 +130,11 @@ def read(key: Data, consistency: str, any_replica: bool,
     return _read_result, None, _operation(
         lib.GET, flags | lib.AT_REPLICA, key,
         version=unsigned(replica, 32, "id of a server"))
+
+
+def head(key: Data, consistency: str, any_replica: bool) -> Request[Optional[HeadResult]]:
+    return _head_result, None, (lib.HEAD, read_flags(consistency, any_replica),
+                                to_bytes(key), b"", 0, 0, 0)
 
 
 def observe(key: Data, consistency: str,

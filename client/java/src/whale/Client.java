@@ -95,6 +95,16 @@ public final class Client implements AutoCloseable {
         timeout.compareTo(MAX_DURATION) > 0 ? Long.MAX_VALUE : millisOf("timeout", timeout));
   }
 
+  /**
+   * Returns the key's version, length and TTL, or null if the key is absent. It has the guarantees
+   * of {@link #get}, but does not fetch the value.
+   */
+  public Head head(byte[] key, ReadOption... options) {
+    checkKey(key);
+    long[] facts = call(client -> Native.head(client, ReadOption.flagsOf(options), key, timeoutMs));
+    return facts == null ? null : new Head(facts[0], (int) facts[1], facts[2], facts[3] != 0);
+  }
+
   /** Returns the key's entry, or null if the key is absent. */
   public Entry get(byte[] key, ReadOption... options) {
     checkKey(key);

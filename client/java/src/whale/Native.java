@@ -49,6 +49,9 @@ final class Native {
   // A timeout of 0 is the client's, and a negative one has passed.
   static native Entry getWithin(long client, int flags, byte[] key, long timeoutMs);
 
+  /** Returns the arguments of Head's constructor, or null if the key is absent. */
+  static native long[] head(long client, int flags, byte[] key, long timeoutMs);
+
   static native Entry[] getManyWithin(
       long client, int flags, byte[][] keys, byte[] joinedKeys, int[] keyLengths, long timeoutMs);
 
