@@ -28,20 +28,22 @@ class Fanout : public std::enable_shared_from_this<Fanout> {
 
  protected:
   // Calls `request(i)` for each i below `count`, with a bounded number in
-  // flight. Each sends one request, whose callback is made by OnRead or
+  // flight. Each sends one request, whose callback is made by OnHead or
   // OnWritten. After the last reply, calls `then` or finishes with the error.
   void ForEach(size_t count, std::function<void(size_t)> request,
-               std::function<void()> then);
+               std::function<void()> then,
+               size_t max_in_flight = kMaxKeysInFlight);
 
-  // `take` gets every result, also those that make the command fail.
+  // `take` gets the entry. A failed read makes the command fail.
   template <typename Take>
-  Client::ReadDone OnRead(Take take) {
-    return [self = shared_from_this(), take](absl::StatusOr<ReadResult> read) {
-      self->NoteRead(read.status());
-      take(read);
+  Store::HeadDone OnHead(Take take) {
+    return [self = shared_from_this(),
+            take](const absl::StatusOr<KeyState>& read) {
+      read.ok() ? take(read->entry) : self->Fail(AsReadFailure(read.status()));
       self->Arrive();
     };
   }
+  // `take` gets every result, also those that make the command fail.
   template <typename Take>
   Client::WriteDone OnWritten(Take take) {
     return [self = shared_from_this(),
@@ -62,7 +64,6 @@ class Fanout : public std::enable_shared_from_this<Fanout> {
   Call& call_;
 
  private:
-  void NoteRead(const absl::Status& status);
   void NoteWrite(const absl::Status& status);
   void Arrive();
   void Continue();
@@ -72,6 +73,7 @@ class Fanout : public std::enable_shared_from_this<Fanout> {
   size_t count_ = 0;
   size_t next_ = 0;
   size_t in_flight_ = 0;
+  size_t max_in_flight_ = 0;
   bool has_written_ = false;
   absl::Status error_;
 };

@@ -25,7 +25,7 @@ std::vector<std::string> NameAndKeysOf(const Call& call) {
     words.push_back(Abridged(key, kMaxLoggedKeyBytes));
   };
   if (call.step() != nullptr) {
-    for (const auto& [key, needs_value] : call.step()->plan.keys) {
+    for (const auto& [key, use] : call.step()->plan.keys) {
       add(SplitStoredKey(key).second);
     }
   } else if (call.state().written_key != nullptr) {

@@ -66,7 +66,7 @@ void RunMemory(Call& call) {
   call.Read([](Call& read, const Entry& entry) {
     if (!entry.exists()) return read.reply().Null();
     read.reply().Integer(kRecordOverheadBytes + std::ssize(read[2]) +
-                         static_cast<int64_t>(entry.value_bytes()));
+                         static_cast<int64_t>(entry.length()));
   });
 }
 
@@ -96,13 +96,13 @@ void RunWait(Call& call) {
 }
 
 constexpr Command kKeys[] = {
-    {"type", 2, kReads, kOneKey, "generic",
+    {"type", 2, kReads | kOnHeads, kOneKey, "generic",
      "Returns the type of a key, or \"none\"", &RunType},
     {"delex", -2, kUpdating, kOneKey, "string",
      "Deletes a key, with IFEQ or IFNE depending on its value", &RunDelEx},
     {"delifeq", 3, kUpdating, kOneKey, "string",
      "Deletes a key if it has a value", &RunDelIfEq},
-    {"memory", -2, kReads, kKeyAfterSubcommand, "server",
+    {"memory", -2, kReads | kOnHeads, kKeyAfterSubcommand, "server",
      "MEMORY USAGE returns the bytes that a key takes at each replica",
      &RunMemory},
     {"wait", 3, kReads | kExclusive, kNoKeys, "generic",

@@ -109,7 +109,7 @@ void FinishWithKeys(Call& call, std::optional<uint64_t> cursor,
   call.Finish();
 }
 
-// The end of SCAN with TYPE. A list does not tell types, so each key is read.
+// The end of SCAN with TYPE. A list does not tell types, but heads do.
 class TypeFilter final : public Fanout {
  public:
   using Fanout::Fanout;
@@ -121,17 +121,20 @@ class TypeFilter final : public Fanout {
     ForEach(
         keys_.size(),
         [this](size_t i) {
-          call_.store().Get(
-              keys_[i], OnRead([this, i](auto& read) {
-                if (read.ok() && Entry(*std::move(read)).type_name() == type_) {
-                  found_.push_back(keys_[i]);
-                }
-              }));
+          call_.store().Head(keys_[i], OnHead([this, i](const Entry& head) {
+                               if (head.exists() && head.type_name() == type_) {
+                                 found_.push_back(keys_[i]);
+                               }
+                             }));
         },
-        [this, cursor] { FinishWithKeys(call_, cursor, found_); });
+        [this, cursor] { FinishWithKeys(call_, cursor, found_); },
+        kMaxHeadsInFlight);
   }
 
  private:
+  // Heads take little memory, so a whole page needs only one round trip.
+  static constexpr size_t kMaxHeadsInFlight = 1024;
+
   std::vector<std::string> keys_;
   std::string type_;
   std::vector<std::string> found_;
@@ -196,7 +199,7 @@ void ScanInScript(Call& call, const SearchOptions& search, uint64_t cursor,
   WHALE_CHECK(draft.scans != nullptr);
   const auto is_of_other_type = [&](const std::string& key) {
     return search.type &&
-           draft.entry(call.database(), key).type_name() != search.type;
+           draft.head(call.database(), key).type_name() != search.type;
   };
   ScanPager::Page page = draft.scans->keys.Next(
       {.subject = {call.database(), search.type.value_or(""),

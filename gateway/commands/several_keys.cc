@@ -31,7 +31,7 @@ void RunOnExisting(Call& call) {
     if ((call.command().flags & kWrites) == 0) {
       call.CountLookup(exists);
     } else if (exists) {
-      draft.mutable_entry(call.database(), key, /*overwrites=*/true).Delete();
+      draft.mutable_entry(call.database(), key, KeyUse::kNothing).Delete();
     }
   }
   call.reply().Integer(found);
@@ -95,8 +95,8 @@ void RunMSet(Call& call) {
   const int last = LastKeyOf(call);
   for (int i = call.command().keys.first; is_met && i <= last; i += 2) {
     const Mutation put{.value = call[i + 1], .options = *options};
-    ApplyMutation(
-        put, draft.mutable_entry(call.database(), call[i], Overwrites(put)));
+    ApplyMutation(put,
+                  draft.mutable_entry(call.database(), call[i], UseOf(put)));
   }
   ReplyWhetherSet(call, is_met);
 }
@@ -175,9 +175,9 @@ class CountKeys final : public Fanout {
     ForEach(
         is_hit_.size(),
         [this](size_t i) {
-          call_.store().Get(call_[i + 1], OnRead([this, i](const auto& read) {
-                              is_hit_[i] = read.ok();
-                            }));
+          call_.store().Head(call_[i + 1], OnHead([this, i](const Entry& head) {
+                               is_hit_[i] = head.exists();
+                             }));
         },
         [this] { Finish(); });
   }
@@ -206,10 +206,10 @@ class SetKeys final : public Fanout {
     ForEach(
         keys_.size(),
         [this](size_t i) {
-          call_.store().Get(call_[keys_[i]], OnRead([this](const auto& read) {
-                              if (read.ok() != options_.if_present)
-                                is_met_ = false;
-                            }));
+          call_.store().Head(call_[keys_[i]], OnHead([this](const Entry& head) {
+                               if (head.exists() != options_.if_present)
+                                 is_met_ = false;
+                             }));
         },
         [this] {
           // New keys whose TTL is over would be gone at once.
@@ -289,23 +289,30 @@ void FanOut(Call& call) {
   std::make_shared<Form>(&call)->Start();
 }
 
+void CountAcrossGroups(Call& call) {
+  if (call.size() > 2) return FanOut<CountKeys>(call);
+  call.Read([](Call& read, const Entry& entry) {
+    read.reply().Integer(entry.exists() ? 1 : 0);
+  });
+}
+
 constexpr Command kSeveralKeys[] = {
-    {"del", -2, kWrites | kAtomic, kOnlyKeys, "generic", "Deletes keys",
-     &RunOnExisting, &FanOut<DeleteKeys>},
-    {"unlink", -2, kWrites | kAtomic, kOnlyKeys, "generic", "Deletes keys",
-     &RunOnExisting, &FanOut<DeleteKeys>},
-    {"exists", -2, kReads | kAtomic, kOnlyKeys, "generic",
-     "Counts those of the keys that exist", &RunOnExisting, &FanOut<CountKeys>},
-    {"touch", -2, kReads | kAtomic, kOnlyKeys, "generic",
-     "Counts those of the keys that exist", &RunOnExisting, &FanOut<CountKeys>},
+    {"del", -2, kWrites | kAtomic | kOnHeads, kOnlyKeys, "generic",
+     "Deletes keys", &RunOnExisting, &FanOut<DeleteKeys>},
+    {"unlink", -2, kWrites | kAtomic | kOnHeads, kOnlyKeys, "generic",
+     "Deletes keys", &RunOnExisting, &FanOut<DeleteKeys>},
+    {"exists", -2, kReads | kAtomic | kOnHeads, kOnlyKeys, "generic",
+     "Counts those of the keys that exist", &RunOnExisting, &CountAcrossGroups},
+    {"touch", -2, kReads | kAtomic | kOnHeads, kOnlyKeys, "generic",
+     "Counts those of the keys that exist", &RunOnExisting, &CountAcrossGroups},
     {"mget", -2, kReads | kAtomic, kOnlyKeys, "string",
      "Returns the values of keys", &RunMGet, &MGetReads::Read},
     {"mset", -3, kWrites | kAtomic, kKeyValuePairs, "string",
      "Sets the values of keys", &RunMSet, &SetAcrossGroups},
-    {"msetnx", -3, kWrites | kAtomic, kKeyValuePairs, "string",
+    {"msetnx", -3, kWrites | kAtomic | kOnHeads, kKeyValuePairs, "string",
      "Sets the values of keys if none of them exists", &RunMSet,
      &SetAcrossGroups},
-    {"msetex", -4, kWrites | kAtomic | kCountsKeys,
+    {"msetex", -4, kWrites | kAtomic | kOnHeads | kCountsKeys,
      CountedKeysFrom(2, /*step=*/2), "string",
      "Sets the values of keys, on a condition and for a time if asked",
      &RunMSet, &SetAcrossGroups},

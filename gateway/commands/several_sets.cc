@@ -65,8 +65,8 @@ void StoreCombination(Call& call) {
   }
   ReplySize(call, *result);
   std::string bytes = result->empty() ? "" : result->Encode();
-  Entry& target = call.draft()->mutable_entry(call.database(), call[1],
-                                              /*overwrites=*/true);
+  Entry& target =
+      call.draft()->mutable_entry(call.database(), call[1], KeyUse::kNothing);
   target.Delete();
   if (!bytes.empty()) target.SetValue(std::move(bytes), /*is_typed=*/true);
 }

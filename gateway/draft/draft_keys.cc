@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "common/any_version.h"
-#include "gateway/store/store.h"
+#include "common/check.h"
 
 namespace whale::gateway {
 namespace {
@@ -34,30 +34,61 @@ std::optional<Mutation> MutationOf(const std::string& key,
 const Entry& DraftKeys::Slot::entry() const {
   static const Entry* const kAbsent = new Entry();
   if (written) return *written;
-  return read ? *read : *kAbsent;
+  if (read) return *read;
+  return guess != nullptr && guess->read ? *guess->read : *kAbsent;
 }
 
-void DraftKeys::Want(const std::string& key) {
-  const size_t before = slots_.size();
-  slots_.try_emplace(slots_.end(), key);  // a plan's keys come in order
-  if (slots_.size() > before) wanted_.push_back(key);
+void DraftKeys::Want(const std::string& key, KeyUse use) {
+  // A plan's keys come in order.
+  WantSlot(key, use, &slots_.try_emplace(slots_.end(), key)->second);
 }
 
-void DraftKeys::Add(Observation&& observation) {
-  Slot& slot = slots_[std::move(observation.unchanged.key)];
-  slot.read =
-      observation.found ? Entry(*std::move(observation.found)) : Entry();
-  slot.absent_since = observation.unchanged.absent_since;
-  slot.watermark = observation.watermark;
+void DraftKeys::WantSlot(const std::string& key, KeyUse use, Slot* slot) {
+  WHALE_DCHECK(use != KeyUse::kNothing);
+  if (use == KeyUse::kValue &&
+      (slot->read ? *slot->read : slot->entry()).is_head()) {
+    DropRead(slot);
+    slot->written.reset();
+    slot->guess = nullptr;
+  }
+  if (slot->read) return;
+  if (slot->wanted_use == KeyUse::kNothing) wanted_.push_back(key);
+  slot->wanted_use = std::max(slot->wanted_use, use);
+}
+
+void DraftKeys::DropRead(Slot* slot) {
+  if (!slot->read) return;
+  --reads_;
+  read_bytes_ -= slot->read->value_bytes();
+  slot->read.reset();
+}
+
+std::vector<UsedKey> DraftKeys::TakeWanted() {
+  std::vector<UsedKey> keys;
+  keys.reserve(wanted_.size());
+  for (std::string& key : wanted_) {
+    const KeyUse use = slots_.at(key).wanted_use;
+    keys.push_back({std::move(key), use});
+  }
+  wanted_.clear();
+  return keys;
+}
+
+void DraftKeys::Add(const std::string& key, KeyState&& state) {
+  Slot& slot = slots_[key];
+  slot.absent_since = state.absent_since();
+  slot.watermark = state.watermark;
+  slot.read = std::move(state.entry);
+  slot.wanted_use = KeyUse::kNothing;
   ++reads_;
   read_bytes_ += slot.read->value_bytes();
 }
 
 void DraftKeys::ReadAgain(const std::string& key) {
-  const Slot dropped = std::exchange(slots_.at(key), {});
-  --reads_;
-  read_bytes_ -= dropped.read ? dropped.read->value_bytes() : 0;
-  wanted_.push_back(key);
+  Slot& slot = slots_.at(key);
+  DropRead(&slot);
+  slot = {};
+  WantSlot(key, KeyUse::kValue, &slot);
 }
 
 DraftKeys::Changes DraftKeys::changes() const {
@@ -106,7 +137,7 @@ DraftKeys::Slot& DraftKeys::Use(const std::string& key, KeyUse use) {
     slot.is_replaced = true;
     slot.written.emplace();
   } else if (!slot.is_replaced) {
-    if (is_new && !slot.read) wanted_.push_back(key);
+    WantSlot(key, use, &slot);
     slot.use = std::max(slot.use, use);
   }
   return slot;
@@ -117,7 +148,7 @@ bool DraftKeys::Expect(const Condition& watched, Step* step) {
   if (slot.is_changed()) return false;
   if (slot.read) {
     // The read may be older than the WATCH, so the batch checks it in any case.
-    const Entry& read = Use(watched.key, KeyUse::kValue).entry();
+    const Entry& read = Use(watched.key, KeyUse::kHead).entry();
     if (read.version() != watched.version) return false;
     // Only a batch notices that an absent key came and went.
     if (read.exists()) return true;
@@ -163,7 +194,7 @@ void DraftKeys::AddChecksOfReads(Batch* batch) const {
     if (slot.use == KeyUse::kNothing) continue;
     first = std::min(first, slot.watermark);
     last = std::max(last, slot.watermark);
-    needs_values |= slot.use == KeyUse::kValue;
+    needs_values |= slot.use > KeyUse::kPresence;
   }
   const bool is_at_last_read = batch->mutations.empty() && watched_.empty() &&
                                (needs_values || first == last);

@@ -23,13 +23,11 @@ namespace whale::gateway {
 
 class Keyspace;
 
-// Max keys that a script with lists may read and write, and max runs of it.
+// Max keys that a script with lists may read and write.
 inline constexpr size_t kMaxKeysAcrossGroups = 100'000;
-inline constexpr int kMaxRunsAcrossGroups = 1000;
 inline constexpr std::string_view kOverLimitsAcrossGroups =
-    "ERR a script that lists keys may use at most 100000 keys with 64 MiB, in "
-    "1000 steps that depend on each other; nothing was written. Use SCAN in "
-    "the client";
+    "ERR a script that lists keys may use at most 100000 keys with 64 MiB; "
+    "nothing was written. Use SCAN in the client";
 
 class KeyLists {
  public:

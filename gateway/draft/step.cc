@@ -4,9 +4,10 @@
 
 namespace whale::gateway {
 
-void KeyPlan::Add(std::string key, bool needs_value) {
+void KeyPlan::Add(std::string key, KeyUse use) {
   is_one_group &= keys.empty() || placement.SameGroup(keys.begin()->first, key);
-  keys.emplace(std::move(key), needs_value);
+  KeyUse& planned = keys.try_emplace(std::move(key), use).first->second;
+  if (planned != KeyUse::kNothing) planned = std::max(planned, use);
 }
 
 bool KeyPlan::IsOneGroupIn(const KeyPlacement& present) const {

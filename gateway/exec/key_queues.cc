@@ -89,20 +89,21 @@ void KeyQueues::Rehash(size_t buckets) {
 // A step that only reads or only overwrites waits for nobody until it loses.
 void KeyQueues::Join(Step& step) {
   const auto& keys = step.plan.keys;
-  const bool joins_all =
-      step.plan.may_write && !step.spans_groups &&
-      keys.size() <= step.max_entries &&
-      std::ranges::any_of(keys, [](const auto& key) { return key.second; });
+  const bool joins_all = step.plan.may_write && !step.spans_groups &&
+                         keys.size() <= step.max_entries &&
+                         std::ranges::any_of(keys, [](const auto& key) {
+                           return key.second != KeyUse::kNothing;
+                         });
   const auto join = [this, &step](const std::string& key) {
     step.queues.push_back(OpenStored(key, HashKey(key)).first);
     step.queues.back()->waiters.push_back({&step.call});
   };
   step.queues.clear();
   if (joins_all) {
-    for (const auto& [key, needs_value] : keys) join(key);
+    for (const auto& [key, use] : keys) join(key);
   } else if (step.is_pipeline && step.plan.may_write && !empty()) {
     // Pipelined SETs would otherwise spoil every try of a step that waits here.
-    for (const auto& [key, needs_value] : keys) {
+    for (const auto& [key, use] : keys) {
       if (*LinkTo(key, Spread(HashKey(key))) != nullptr) join(key);
     }
   }

@@ -40,6 +40,8 @@ enum CommandFlag : uint32_t {
   kFindsKeys = 1 << 11,
   // Its function only runs on drafts. See dispatch.h.
   kAtomic = 1 << 12,
+  // It needs only the heads of its keys, and none of their values.
+  kOnHeads = 1 << 13,
   kRewrites = kUpdating | kAtomic,
 };
 

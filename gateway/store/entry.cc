@@ -6,10 +6,13 @@ namespace whale::gateway {
 
 Entry Entry::Copy() const {
   if (!exists_) return Entry();
-  return Entry({value(), version_, expiry_.lifetime, expiry_.at, is_typed_});
+  return Entry({is_head() ? value_ : value(), version_, expiry_.lifetime,
+                expiry_.at, is_typed_},
+               omitted_bytes_);
 }
 
 const Collection* Entry::collection() const {
+  WHALE_DCHECK(!is_head());
   if (decoded_ != nullptr) return &decoded_->collection;
   if (!is_typed_) return nullptr;
   std::forward_list<std::string> bytes;

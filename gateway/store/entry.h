@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/check.h"
 #include "gateway/store/collection.h"
 #include "gateway/store/expiry.h"
 #include "whale/client.h"
@@ -27,9 +28,11 @@ class Entry {
  public:
   // A key that does not exist.
   Entry() = default;
-  explicit Entry(ReadResult&& read)
+  // `omitted_bytes`: of a value of which `read` has only the beginning.
+  explicit Entry(ReadResult&& read, uint32_t omitted_bytes = 0)
       : exists_(true),
         is_typed_(read.typed),
+        omitted_bytes_(omitted_bytes),
         value_(std::move(read.value)),
         expiry_{.lifetime = read.lifetime, .at = read.expires},
         version_(read.version) {}
@@ -45,14 +48,21 @@ class Entry {
     if (is_typed_) return TypeNameOf(value_);
     return exists_ ? "string" : "none";
   }
-  // Empty if the key does not exist.
+  // The entry has only the beginning of its value. It can tell all else, and
+  // its value can be replaced.
+  bool is_head() const { return omitted_bytes_ != 0; }
+  // Of the whole value.
+  size_t length() const { return value_bytes() + omitted_bytes_; }
+  // Empty if the key does not exist. REQUIRES: it is no head.
   const std::string& value() const {
+    WHALE_DCHECK(!is_head());
     if (is_stale_) [[unlikely]] {
       value_ = decoded_->collection.Encode();
       is_stale_ = false;
     }
     return value_;
   }
+  // Of what the entry has of its value.
   size_t value_bytes() const {
     return is_stale_ ? decoded_->collection.encoded_bytes() : value_.size();
   }
@@ -71,6 +81,7 @@ class Entry {
     is_typed_ = is_typed;
     exists_ = is_changed_ = true;
     value_ = std::move(value);
+    omitted_bytes_ = 0;
     decoded_.reset();
     is_stale_ = false;
   }
@@ -116,6 +127,7 @@ class Entry {
   bool exists_ = false;
   bool is_typed_ = false;
   mutable bool is_stale_ = false;  // only `decoded_` has the value
+  uint32_t omitted_bytes_ = 0;
   mutable std::string value_;
   mutable std::unique_ptr<Decoded> decoded_;
   Expiry expiry_;

@@ -15,6 +15,9 @@ class NumberedStore final : public Store {
  public:
   NumberedStore(Store* store, int number) : store_(*store), number_(number) {}
 
+  void Head(std::string_view key, HeadDone&& done) override {
+    store_.Head(Stored(key), std::move(done));
+  }
   void Get(std::string_view key, Client::ReadDone&& done) override {
     store_.Get(Stored(key), std::move(done));
   }

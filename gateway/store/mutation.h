@@ -38,6 +38,14 @@ inline bool Overwrites(const Mutation& mutation) {
          !options.return_old && !options.keep_lifetime;
 }
 
+// Returns true if its outcome or effect depends on the key's value, and not
+// only on the key's head.
+inline bool NeedsValue(const Mutation& mutation) {
+  return mutation.options.if_value || mutation.options.return_old ||
+         (mutation.type != MutationType::kPut &&
+          mutation.type != MutationType::kDelete);
+}
+
 // The store takes no TTL that is over. ApplyMutation deletes the key then.
 inline bool SuitsStore(const Mutation& mutation) {
   return mutation.options.lifetime > absl::ZeroDuration();

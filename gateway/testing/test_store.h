@@ -3,6 +3,7 @@
 #ifndef WHALE_GATEWAY_TESTING_TEST_STORE_H_
 #define WHALE_GATEWAY_TESTING_TEST_STORE_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -15,6 +16,23 @@ namespace whale::gateway {
 
 class TestStore : public ClusterStore {
  public:
+  // It keeps only the byte with the type, so that tests with short values
+  // notice a command that takes a head for the value.
+  void Head(std::string_view key, HeadDone&& done) override {
+    ++heads;
+    Observe(key,
+            [done = std::move(done)](absl::StatusOr<Observation> read) mutable {
+              if (!read.ok()) return done(read.status());
+              KeyState state{.watermark = read->watermark};
+              if (read->found) {
+                const size_t length = read->found->value.size();
+                const size_t kept = std::min<size_t>(length, 1);
+                read->found->value.resize(kept);
+                state.entry = Entry(*std::move(read->found), length - kept);
+              }
+              done(std::move(state));
+            });
+  }
   void GetInto(std::string_view key, client::ReadSink* sink, uint32_t index,
                size_t max_bytes) override {
     Observe(key, [=](const absl::StatusOr<Observation>& read) {
@@ -48,6 +66,8 @@ class TestStore : public ClusterStore {
       done(std::move(read));
     });
   }
+
+  int heads = 0;
 };
 
 }  // namespace whale::gateway
