@@ -69,7 +69,7 @@ class Result : public whale_result {
   std::unique_ptr<ManyGets> gets_;
   std::unique_ptr<ManyReads> reads_;
   std::shared_ptr<ManyWrites> writes_;
-  std::vector<whale_key> keys_;
+  std::vector<whale_key> keys_;  // Python relies on their being one array
   std::vector<const whale_key*> pointers_;
 };
 

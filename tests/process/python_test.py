@@ -258,6 +258,17 @@ class ClientTest(unittest.TestCase):
                 break
         self.assertIn("server 9 is not in", str(failure.exception))
 
+    def test_pages_keep_zero_bytes(self):
+        client = self.client
+        pairs = {b"z/plain": b"", b"z/a\0b": b"c\0d", b"z/\0": b"\0"}
+        versions = {key: client.put(key, value) for key, value in pairs.items()}
+        self.assertEqual({key for key in client.keys() if key.startswith(b"z/")}, set(pairs))
+        self.assertEqual([entry[:4] for entry in client.scan(prefix="z/")],
+                         [(key, value, versions[key], len(value))
+                          for key, value in sorted(pairs.items())])
+        self.assertEqual([entry.value for entry in client.scan(prefix="z/", keys_only=True)],
+                         [b""] * 3)
+
     def test_pages_and_counts(self):
         client = self.client
         listed = [(b"p/%d" % i, client.put(f"p/{i}", "x" * i, ttl=60 if i else None), i)

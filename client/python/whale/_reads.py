@@ -4,6 +4,7 @@ from typing import Any, Dict, List, NamedTuple, Optional, Set, Tuple
 
 from . import _library as lib
 from ._elements import fields_of, members_of
+from ._pages import Columns
 from ._requests import RAISES, Data, Request, read_flags, to_bytes, unsigned
 
 
@@ -103,9 +104,8 @@ def _cursor(result: Any) -> str:
 
 
 def _key_page(result: Any) -> KeyPage:
-    keys = (result.keys[i].contents for i in range(result.key_count))
-    return KeyPage([ListedKey(string_at(key.key, key.key_bytes), key.version,
-                              key.value_bytes) for key in keys],
+    page = Columns(result)
+    return KeyPage(list(map(ListedKey, page.keys(), page.versions(), page.value_lengths())),
                    _cursor(result))
 
 

@@ -6,6 +6,7 @@ from . import _library as lib
 from . import _requests as requests
 from ._elements import fields_of, members_of
 from ._errors import FailedPrecondition, InvalidArgument
+from ._pages import Columns
 from ._requests import RAISES, Data, Request, to_bytes, unsigned
 
 _ENTRIES_PER_CALL = 1000
@@ -33,11 +34,10 @@ class ScanPage(NamedTuple):
 
 
 def _scan_page(result: Any) -> ScanPage:
-    keys = (result.keys[i].contents for i in range(result.key_count))
+    page = Columns(result)
     return ScanPage(
-        [ScanEntry(string_at(key.key, key.key_bytes),
-                   string_at(key.value, key.value_bytes) if key.value else b"",
-                   key.version, key.value_bytes, bool(key.typed)) for key in keys],
+        list(map(ScanEntry, page.keys(), page.values(), page.versions(),
+                 page.value_lengths(), page.typed())),
         string_at(result.value, result.value_bytes))
 
 
@@ -103,4 +103,5 @@ class Listing:
         listed: Tuple[List[bytes], bytes] = page
         keys, self._cursor = listed
         self.is_done = not self._cursor
-        return [key for key in keys if key >= self._range.start]
+        start = self._range.start
+        return [key for key in keys if key >= start] if start else keys
