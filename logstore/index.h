@@ -96,6 +96,13 @@ class Index {
   // moves it behind them. Tombstones are entries, too. REQUIRES:
   // !cursor->at_end().
   std::vector<Walked> NextPage(Cursor* cursor) const;
+  // The same entries in any order, for callers that need none or drop most.
+  std::vector<Walked> NextPageUnsorted(Cursor* cursor) const;
+  // The order of a walk.
+  static bool IsBefore(const Walked& a, const Walked& b) {
+    return a.position != b.position ? a.position < b.position
+                                    : a.record->lsn < b.record->lsn;
+  }
   static uint32_t PositionOfHash(uint64_t hash) {
     return PositionOf(StoredBits(hash));
   }

@@ -1,6 +1,7 @@
 // Walks over an index in an order that only the keys' hashes decide.
 
 #include <algorithm>
+#include <array>
 #include <vector>
 
 #include "logstore/index.h"
@@ -8,13 +9,23 @@
 namespace whale::logstore {
 namespace {
 
-// Bit i becomes bit `count` - 1 - i.
-uint32_t Reversed(uint32_t bits, int count) {
-  uint32_t reversed = 0;
-  for (int i = 0; i < count; ++i) {
-    reversed = reversed << 1 | (bits >> i & 1);
+constexpr int kHalfBits = 11;
+
+// Bit i of the index is bit kHalfBits - 1 - i of the element.
+constexpr auto kReversedHalves = [] {
+  std::array<uint16_t, 1 << kHalfBits> reversed{};
+  for (size_t i = 1; i < reversed.size(); ++i) {
+    reversed[i] = static_cast<uint16_t>(reversed[i >> 1] >> 1 |
+                                        (i & 1) << (kHalfBits - 1));
   }
   return reversed;
+}();
+
+// Reverses the lowest 2 * kHalfBits bits, and drops the others.
+uint32_t Reversed(uint32_t bits) {
+  constexpr uint32_t kHalf = (1u << kHalfBits) - 1;
+  return uint32_t{kReversedHalves[bits & kHalf]} << kHalfBits |
+         kReversedHalves[bits >> kHalfBits & kHalf];
 }
 
 }  // namespace
@@ -23,24 +34,30 @@ uint32_t Reversed(uint32_t bits, int count) {
 // one: so the places of a page stay together however far the directory has
 // grown.
 uint32_t Index::PositionOf(uint32_t bits) {
-  return Reversed(bits & ((1u << kMaxDepth) - 1), kMaxDepth)
-             << (kHashBits - kMaxDepth) |
-         bits >> kMaxDepth;
+  static_assert(kMaxDepth == 2 * kHalfBits);
+  return Reversed(bits) << (kHashBits - kMaxDepth) | bits >> kMaxDepth;
 }
 
 std::vector<Index::Walked> Index::NextPage(Cursor* cursor) const {
-  const uint32_t low_bits =
-      Reversed(cursor->position >> (kHashBits - kMaxDepth), kMaxDepth);
-  const Page* page = PageOf(low_bits);
-  const int rest = kHashBits - InfoOf(page).depth;
-  const uint32_t end = ((cursor->position >> rest) + 1) << rest;
+  std::vector<Walked> found = NextPageUnsorted(cursor);
+  std::sort(found.begin(), found.end(),
+            [](const Walked& a, const Walked& b) { return IsBefore(a, b); });
+  return found;
+}
 
-  std::vector<Walked> found;
+std::vector<Index::Walked> Index::NextPageUnsorted(Cursor* cursor) const {
+  const Cursor from = *cursor;
+  const Page* page = PageOf(Reversed(from.position >> (kHashBits - kMaxDepth)));
+  const int rest = kHashBits - InfoOf(page).depth;
+  const uint32_t end = ((from.position >> rest) + 1) << rest;
+
+  std::vector<Walked> found(InfoOf(page).entries + overflow_.size());
+  Walked* next = found.data();
   const auto add = [&](uint32_t bits, const RecordHeader* record) {
     const uint32_t position = PositionOf(bits);
-    if (position < cursor->position || position >= end) return;
-    if (position == cursor->position && record->lsn <= cursor->lsn) return;
-    found.push_back({.position = position, .record = record});
+    if (position < from.position || position >= end) return;
+    if (position == from.position && record->lsn <= from.lsn) return;
+    *next++ = {.position = position, .record = record};
   };
   for (const auto& line : page->lines) {
     for (const Entry entry : line) {
@@ -51,10 +68,7 @@ std::vector<Index::Walked> Index::NextPage(Cursor* cursor) const {
   for (const auto& [hash, entry] : overflow_) {
     add(StoredBits(hash), RecordOf(entry));
   }
-  std::sort(found.begin(), found.end(), [](const Walked& a, const Walked& b) {
-    return a.position != b.position ? a.position < b.position
-                                    : a.record->lsn < b.record->lsn;
-  });
+  found.resize(next - found.data());
   *cursor = {.position = end};
   return found;
 }

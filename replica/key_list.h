@@ -1,8 +1,9 @@
 // One page of the list of a shard's keys (docs/internals/requests.md, section
 // 15).
 //
-// The keys come in the order of Index::NextPage, so the next page may be asked
-// for at any time, also at another replica.
+// Pages follow each other in the order of Index::NextPage, so the next page may
+// be asked for at any time, also at another replica. The keys of one page are
+// in no order.
 //
 // Thread-safety: pure functions.
 #ifndef WHALE_REPLICA_KEY_LIST_H_
@@ -28,6 +29,16 @@ struct KeyListOptions {
   // shard's time, stops the listing. 0: such keys are listed.
   uint64_t now_ms = 0;
   bool with_reserved = false;  // see common/reserved_keys.h
+  bool with_values = false;    // see wire::kWithValues
+  uint64_t clock_ms = 0;       // the TTLs of those values count from then
+};
+
+// What one call has done to a page.
+struct KeyListStep {
+  // The record that has stopped the listing, see `now_ms`. Then the page is as
+  // it was before the call.
+  const logstore::RecordHeader* undecided = nullptr;
+  bool is_full = false;  // the next key does not fit, or would be one too many
 };
 
 // Returns true if the key of this entry of the index exists at the shard's
@@ -48,6 +59,15 @@ bool IsStillServed(const ReplicaState& state, std::string_view key);
 const logstore::RecordHeader* FillKeyList(const ReplicaState& state,
                                           const KeyListOptions& options,
                                           std::string* page);
+
+// Continues a page from `options.from`, with as much work as FillKeyList does.
+// The limits of `options` are those of the whole page. REQUIRES: `*page` is
+// empty, or has what earlier calls with the same mode have found up to there.
+KeyListStep ExtendKeyList(const ReplicaState& state,
+                          const KeyListOptions& options, std::string* page);
+
+// REQUIRES: one of the functions above has made the page.
+wire::ListPage HeaderOfList(std::string_view page);
 
 }  // namespace whale::replica
 

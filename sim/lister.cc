@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "client/base/key_list.h"
+#include "common/rare_branch.h"
 #include "sim/bank.h"
 #include "sim/network/page_timeout.h"
 #include "sim/updater.h"
@@ -38,6 +39,12 @@ void Lister::AskForPage() {
   operation.type = client::OperationType::kList;
   operation.value = cursor_;
   operation.most_keys = random_.Below(8);  // 0: as many as fit
+  // A page with a small max number of keys never grows.
+  if (cluster_->setup().list_step_keys != SIZE_MAX && random_.Chance(0.7)) {
+    operation.most_keys = 0;
+    operation.with_values = random_.Chance(0.7);
+    operation.until_place = random_.Below(2) * random_.Below(wire::kListEnd);
+  }
   operation.timeout_ns = PageTimeoutNs(*cluster_);
   client_->Submit(operation, [this, asked = workload_->Stamp(), alive = alive_](
                                  const client::OperationResult& result) {
@@ -52,14 +59,17 @@ void Lister::TakePage(int64_t asked, const client::OperationResult& result) {
     return;
   }
   const int64_t now = workload_->Stamp();
-  client::ForEachKey(result.value,
-                     [&](const wire::ListedKey& listed, std::string_view key) {
-                       if (Updater::IsUpdated(key) || Bank::Owns(key)) return;
-                       listing_.keys.push_back({.key = NameOfKey(key),
-                                                .version = listed.version,
-                                                .asked = asked,
-                                                .answered = now});
-                     });
+  client::ForEachEntry(result.value, [&](const client::ListedEntry& entry) {
+    if (Updater::IsUpdated(entry.key) || Bank::Owns(entry.key)) return;
+    listing_.keys.push_back({.key = NameOfKey(entry.key),
+                             .version = entry.listed.version,
+                             .asked = asked,
+                             .answered = now});
+    if ((entry.listed.flags & wire::kListedValue) != 0) {
+      RareBranch<"list: a value comes with its key">();
+      listing_.keys.back().value = NameOfValue(entry.value);
+    }
+  });
   cluster_->world().Note(listing_.keys.size(), listed_);
   cursor_ = client::CursorBehind(result.value);
   if (!cursor_.empty()) {

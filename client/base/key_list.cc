@@ -97,9 +97,8 @@ bool IsKeyPage(std::string_view page) {
     wire::ListedKey listed;
     if (page.size() - at < sizeof(listed)) return false;
     std::memcpy(&listed, page.data() + at, sizeof(listed));
-    at += sizeof(listed);
-    if (page.size() - at < listed.key_bytes) return false;
-    at += listed.key_bytes;
+    if (page.size() - at < wire::EntryBytes(listed)) return false;
+    at += wire::EntryBytes(listed);
   }
   return at == page.size();
 }

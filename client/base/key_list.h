@@ -43,18 +43,46 @@ wire::ListPage HeaderOf(std::string_view page);
 std::optional<wire::KeyCount> CountIn(std::string_view page);
 // The cursor behind the page. REQUIRES: IsKeyPage(page).
 std::string CursorBehind(std::string_view page);
+
+// A key of a page. It points into the page.
+struct ListedEntry {
+  wire::ListedKey listed{};
+  std::string_view key;
+  // These count if `listed.flags` has wire::kListedValue.
+  std::string_view value;
+  wire::ListedTtl ttl{};  // zeros: the key stays
+};
+
+// Calls `visit(const ListedEntry&)` for each key. REQUIRES: IsKeyPage(page).
+template <typename Visitor>
+void ForEachEntry(std::string_view page, Visitor&& visit) {
+  if (CountIn(page)) return;
+  const char* const end = page.data() + page.size();
+  for (const char* at = page.data() + sizeof(wire::ListPage); at < end;) {
+    ListedEntry entry;
+    std::memcpy(&entry.listed, at, sizeof(entry.listed));
+    at += sizeof(entry.listed);
+    entry.key = {at, entry.listed.key_bytes};
+    at += entry.key.size();
+    if ((entry.listed.flags & wire::kListedTtl) != 0) {
+      std::memcpy(&entry.ttl, at, sizeof(entry.ttl));
+      at += sizeof(entry.ttl);
+    }
+    if ((entry.listed.flags & wire::kListedValue) != 0) {
+      entry.value = {at, entry.listed.value_bytes};
+      at += entry.value.size();
+    }
+    visit(entry);
+  }
+}
+
 // Calls `visit(const wire::ListedKey&, std::string_view key)` for each key.
 // REQUIRES: IsKeyPage(page).
 template <typename Visitor>
 void ForEachKey(std::string_view page, Visitor&& visit) {
-  if (CountIn(page)) return;
-  for (size_t at = sizeof(wire::ListPage); at < page.size();) {
-    wire::ListedKey listed;
-    std::memcpy(&listed, page.data() + at, sizeof(listed));
-    at += sizeof(listed);
-    visit(listed, page.substr(at, listed.key_bytes));
-    at += listed.key_bytes;
-  }
+  ForEachEntry(page, [&visit](const ListedEntry& entry) {
+    visit(entry.listed, entry.key);
+  });
 }
 
 }  // namespace whale::client

@@ -61,6 +61,27 @@ TEST(CursorTest, OtherTextIsRefused) {
   }
 }
 
+TEST(KeyPageTest, ValuesAndTtlsFollowTheirKeys) {
+  const std::string page =
+      BytesOf(wire::ListPage{.keys = 2}) +
+      BytesOf(wire::ListedKey{.value_bytes = 5,
+                              .key_bytes = 1,
+                              .flags = wire::kListedValue | wire::kListedTtl}) +
+      "a" + BytesOf(wire::ListedTtl{.lifetime_ms = 3, .expires_ms = 4}) +
+      "value" + BytesOf(wire::ListedKey{.value_bytes = 9000, .key_bytes = 1}) +
+      "b";
+  ASSERT_TRUE(IsKeyPage(page));
+  std::string text;
+  ForEachEntry(page, [&text](const ListedEntry& entry) {
+    text.append(entry.key).append(entry.value);
+    text += std::to_string(entry.ttl.lifetime_ms);
+  });
+  EXPECT_EQ(text, "avalue3b0");
+  for (size_t length = 0; length < page.size(); ++length) {
+    EXPECT_FALSE(IsKeyPage(std::string_view(page).substr(0, length)));
+  }
+}
+
 TEST(KeyPageTest, DamagedPagesAreRefused) {
   const std::string page = PageOf({"a", "bcd", ""}, {});
   EXPECT_TRUE(IsKeyPage(page));

@@ -228,6 +228,7 @@ absl::StatusOr<ListResult> ToListResult(const OperationResult& listed_page,
                     .live_bytes = count->live_bytes,
                     .capacity_bytes = count->capacity_bytes};
   }
+  result.keys.reserve(HeaderOf(page).keys);
   ForEachKey(page, [&](const wire::ListedKey& listed, std::string_view key) {
     result.keys.push_back({.key = std::string(key),
                            .version = listed.version,

@@ -26,8 +26,9 @@ namespace {
 
 // Keys that one reply may return.
 constexpr size_t kMostKeyBytes = 64 << 20;
-// RANDOMKEY chooses among the keys of so many pages.
+// RANDOMKEY chooses among the keys of so many pages, of up to so many keys.
 constexpr int kRandomPages = 16;
+constexpr uint64_t kRandomPageKeys = 256;
 
 // Gets each page, and returns true for the next one. Else it finishes the call.
 using PageTaker = std::function<bool(ListResult& page)>;
@@ -277,7 +278,8 @@ void RunDbSize(Call& call) {
 void ChooseKeyFrom(Call& call, uint64_t shard) {
   const uint64_t place = call.random().Below(kScanCursorsPerShard);
   Walk(call, call.database(),
-       {.cursor = ListCursorAt(shard * kScanCursorsPerShard + place)},
+       {.cursor = ListCursorAt(shard * kScanCursorsPerShard + place),
+        .most_keys = kRandomPageKeys},
        [&call, chosen = std::string(), seen = uint64_t{0}, pages = 0,
         has_wrapped = false](ListResult& page) mutable {
          for (ListedKey& listed : page.keys) {

@@ -1,5 +1,6 @@
-// Where a server makes pages of lists and scans, for all its shards. It counts
-// their bytes, since the writes of the next turn wait while they are copied.
+// Where a server makes pages of scans, for all its shards. It counts their
+// bytes and those of lists, since the writes of the next turn wait while they
+// are copied.
 //
 // Thread-safety: none.
 #ifndef WHALE_NODE_BASE_PAGE_BUFFER_H_
@@ -17,8 +18,10 @@ class PageBuffer {
 
   std::string& page() { return page_; }
   // `turn`, here and below: Counters::turns.
-  void CountPage(uint64_t turn) {
-    bytes_ = (turn == turn_ ? bytes_ : 0) + page_.size();
+  void CountPage(uint64_t turn) { CountBytes(turn, page_.size()); }
+  // Counts a page that was made elsewhere.
+  void CountBytes(uint64_t turn, size_t bytes) {
+    bytes_ = (turn == turn_ ? bytes_ : 0) + bytes;
     turn_ = turn;
   }
   bool IsSpent(uint64_t turn) const {

@@ -73,6 +73,7 @@ struct Listing {
     uint64_t version = 0;
     int64_t asked = 0;  // the page that has it
     int64_t answered = 0;
+    std::string value = {};  // empty: the page did not have it
   };
   int64_t begun = 0;
   int64_t ended = 0;

@@ -50,12 +50,15 @@ std::string CheckListed(const Operations& operations,
   bool is_known = false;
   for (const Operation* o : operations) {
     if (!MayHaveEffect(*o)) continue;
-    is_known |= IsPut(*o) && o->invoked <= listed.answered;
+    const bool has_other_value =
+        IsPut(*o) && !listed.value.empty() && o->value != listed.value;
+    is_known |= IsPut(*o) && !has_other_value && o->invoked <= listed.answered;
     if (o->answer != Answer::kOk) continue;
     const bool is_old =
         o->version > listed.version && o->answered < listed.asked;
     const bool is_deleted = o->version == listed.version && !IsPut(*o);
-    if (is_old || is_deleted) {
+    if (is_old || is_deleted ||
+        (o->version == listed.version && has_other_value)) {
       return absl::StrCat("version ", listed.version, " was listed at ",
                           listed.asked, " in spite of ", ToString(*o));
     }

@@ -4,7 +4,7 @@
 // key that certainly existed from its beginning to its end: an acknowledged put
 // came before, and nothing can have removed the key since. No page may have a
 // key that nobody wrote, a deleted one, or a version that had been overwritten
-// before the page was asked for.
+// before the page was asked for. A value in a page must be that of its version.
 //
 // Thread-safety: pure function.
 #ifndef WHALE_SIM_CHECKERS_LISTINGS_H_

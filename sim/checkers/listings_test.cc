@@ -50,6 +50,24 @@ TEST_F(ListingsTest, KeyThatWasThereAllTheTimeMustBeListed) {
   EXPECT_TRUE(Accepts(List({Listed(16)})));
 }
 
+TEST_F(ListingsTest, ListedValueMustBeThatOfItsVersion) {
+  Operation put = Make(OperationType::kPut, Answer::kOk, 16, 10, 20);
+  put.value = "old";
+  history_.Invoke(put);
+  put = Make(OperationType::kPut, Answer::kUnknown, 0, 30, kNever);
+  put.value = "new";
+  history_.Invoke(put);
+  const auto with = [](uint64_t version, const char* value) {
+    Listing::Key key = Listed(version);
+    key.value = value;
+    return List({key});
+  };
+  EXPECT_TRUE(Accepts(with(16, "old")));
+  EXPECT_TRUE(Accepts(with(32, "new")));
+  EXPECT_FALSE(Accepts(with(16, "new")));
+  EXPECT_FALSE(Accepts(with(32, "other")));
+}
+
 TEST_F(ListingsTest, KeyMayLackOnceItMayHaveBeenRemoved) {
   history_.Invoke(Make(OperationType::kPut, Answer::kOk, 32, 10, 20));
   // Before that put, after the listing, and without effect.
