@@ -8,10 +8,11 @@
 // A primary replies only in the epoch of the client's map, and a parent gives
 // keys up with a new epoch. So the map says exactly which keys a page covers.
 //
-// Thread-safety: a pure function.
+// Thread-safety: pure functions.
 #ifndef WHALE_CLIENT_READERS_LIST_WALK_H_
 #define WHALE_CLIENT_READERS_LIST_WALK_H_
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -28,6 +29,26 @@ namespace whale::client {
 // of earlier pages. Then keys that a split moves may come twice.
 std::string CursorAfterPage(std::string_view cursor, wire::ListPosition next,
                             const ShardCounts& counts);
+
+// The places from `first` on and before `end`, in each shard. A page needs the
+// cursor of the page before, so a listing has one request in flight. Listings
+// of lanes that do not overlap can run side by side.
+struct Lane {
+  uint32_t first = 0;
+  uint32_t end = wire::kListEnd;
+
+  bool Has(uint32_t place) const { return place >= first && place < end; }
+};
+
+// Returns one of `count` lanes that have all places together.
+Lane LaneOf(uint32_t number, uint32_t count);
+// Returns the cursor at which a lane begins.
+std::string FirstCursorIn(Lane lane);
+// As CursorAfterPage, for a cursor of the lane. The last page of the lane in
+// each shard may have keys of later lanes, which the caller must drop.
+std::string CursorAfterPageIn(Lane lane, std::string_view cursor,
+                              wire::ListPosition next,
+                              const ShardCounts& counts);
 
 }  // namespace whale::client
 

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -23,10 +24,10 @@ class SplittingCluster {
   }
 
   // Returns how often a listing meets each key.
-  std::vector<int> List() {
+  std::vector<int> List(std::optional<Lane> lane = std::nullopt) {
     std::vector<int> met(kKeys);
     ShardCounts known = counts_;
-    std::string cursor;
+    std::string cursor = lane ? FirstCursorIn(*lane) : "";
     do {
       while (counts_.kept < 40 && random_.Chance(0.1)) {
         counts_.named = counts_.routed = ++counts_.kept;
@@ -36,7 +37,9 @@ class SplittingCluster {
       // A client learns only what concerns the shard that it asks.
       if (known.Served(from.shard) != counts_.Served(from.shard))
         known = counts_;
-      cursor = CursorAfterPage(cursor, Page(from, &met), known);
+      const wire::ListPosition next = Page(from, &met);
+      cursor = lane ? CursorAfterPageIn(*lane, cursor, next, known)
+                    : CursorAfterPage(cursor, next, known);
     } while (!cursor.empty());
     return met;
   }
@@ -63,6 +66,37 @@ TEST(ListWalkTest, EachKeyIsMetOnceWhileShardsAreSplit) {
     ASSERT_TRUE(SplittingCluster(seed).List() == std::vector<int>(kKeys, 1))
         << seed;
   }
+}
+
+TEST(ListWalkTest, LaneMeetsEachOfItsKeysOnceAndNoEarlierOne) {
+  for (uint64_t seed = 1; seed <= 500; ++seed) {
+    const Lane lane{.first = static_cast<uint32_t>(seed % 5 * 100),
+                    .end = static_cast<uint32_t>(seed % 5 * 100 + 100)};
+    std::vector<int> met = SplittingCluster(seed).List(lane);
+    met.resize(lane.end);
+    std::vector<int> expected(lane.first, 0);
+    expected.resize(lane.end, 1);
+    ASSERT_TRUE(met == expected) << seed;
+  }
+}
+
+TEST(ListWalkTest, LanesHaveEachPlaceOnce) {
+  uint32_t end = 0;
+  for (uint32_t i = 0; i < 7; ++i) {
+    EXPECT_EQ(LaneOf(i, 7).first, end);
+    end = LaneOf(i, 7).end;
+  }
+  EXPECT_EQ(end, wire::kListEnd);
+}
+
+TEST(ListWalkTest, LaneLeavesAShardAtItsEnd) {
+  const Lane lane{.first = 2, .end = 5};
+  const ShardCounts counts = ShardCounts::Unsplit(2);
+  EXPECT_EQ(CursorAfterPageIn(lane, "0-2-0.2", {.place = 4}, counts),
+            "0-4-0.2");
+  EXPECT_EQ(CursorAfterPageIn(lane, "0-2-0.2", {.place = 5}, counts),
+            "1-2-0.2");
+  EXPECT_EQ(CursorAfterPageIn(lane, "0-2-0", {.place = 5}, counts), "");
 }
 
 TEST(ListWalkTest, BarePositionFollowsTheServers) {

@@ -55,14 +55,18 @@ TEST(ListTest, ManyKeysAreListedDumpedAndLoadedElsewhere) {
   ASSERT_NO_FATAL_FAILURE(first.Start());
   const std::string source = first.folder() + "/source.tsv";
   std::vector<std::string> expected = {kFixtureKey};
+  std::vector<std::string> lines;
   {
     std::ofstream file(source, std::ios::binary);
     for (int i = 0; i < keys; ++i) {
       // Some have bytes that need an escape, and some a lifetime.
       const std::string key =
           absl::StrCat("key", i % 100 == 0 ? "\\n\xff" : "", i);
-      file << key << "\tvalue of " << i << (i % 10 == 0 ? "\t\\@3600000" : "")
-           << "\n";
+      // Some values are too long for a page of the list.
+      const std::string line = absl::StrCat(
+          key, "\tvalue of ", i, std::string(i % 7 == 0 ? i % 1500 : 0, '.'));
+      file << line << (i % 10 == 0 ? "\t\\@3600000" : "") << "\n";
+      lines.push_back(line);
       expected.push_back(key);
     }
   }
@@ -77,6 +81,9 @@ TEST(ListTest, ManyKeysAreListedDumpedAndLoadedElsewhere) {
   const Dumped here = DumpOf(first, dump);
   EXPECT_EQ(here.lines.size(), expected.size());
   EXPECT_EQ(here.with_lifetime, keys / 10);
+  const std::set<std::string> dumped(here.lines.begin(), here.lines.end());
+  for (const std::string& line : lines)
+    ASSERT_EQ(dumped.count(line), 1u) << line;
   Cluster second;
   ASSERT_NO_FATAL_FAILURE(second.Start());
   ASSERT_EQ(second.Whale({"load", dump}, kTimeoutMs).exit_code, 0);
