@@ -32,6 +32,7 @@ final class Driver {
     return Map.ofEntries(
         job("put", (keys, value) -> client.put(keys.get(0), value) > 0),
         job("get", (keys, value) -> Arrays.equals(client.get(keys.get(0)).value(), value)),
+        job("head", (keys, value) -> client.head(keys.get(0)).valueBytes() == value.length),
         job("delete", (keys, value) -> client.delete(keys.get(0))),
         job("set_ttl", (keys, value) -> client.setTtl(keys.get(0), Duration.ofHours(1)) > 0),
         job("increment", (keys, value) -> client.increment(keys.get(0), 1) == 1),
@@ -41,6 +42,9 @@ final class Driver {
           }
         }),
         job("get_many", (keys, value) -> have(client.getMany(keys), keys, value)),
+        job("put_many", (keys, value) ->
+            client.putMany(keys, Collections.nCopies(keys.size(), value)).length == keys.size()),
+        job("delete_many", (keys, value) -> client.deleteMany(keys) == keys.size()),
         job("scan", (keys, value) ->
             have(client.scan(new byte[0], keys.get(0), keys.size()), keys, value)));
   }

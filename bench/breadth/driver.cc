@@ -58,11 +58,15 @@ class WhaleJobs {
     static const std::map<std::string, void (WhaleJobs::*)(Keys)> kJobs = {
         {"put", &WhaleJobs::Put},
         {"get", &WhaleJobs::Get},
+        {"head", &WhaleJobs::Head},
         {"delete", &WhaleJobs::Delete},
         {"set_ttl", &WhaleJobs::SetTtl},
         {"increment", &WhaleJobs::Increment},
         {"lock", &WhaleJobs::TakeLock},
         {"get_many", &WhaleJobs::GetMany},
+        {"put_many", &WhaleJobs::PutMany},
+        {"delete_many", &WhaleJobs::DeleteMany},
+        {"transaction", &WhaleJobs::Transact},
         {"watch", &WhaleJobs::Follow},
         {"listing", &WhaleJobs::List},
         {"scan", &WhaleJobs::Scan}};
@@ -76,6 +80,9 @@ class WhaleJobs {
   void Put(Keys keys) { Checked(client_->Put(keys[0], value_)); }
   void Get(Keys keys) {
     Require(Checked(client_->Get(keys[0])).value == value_);
+  }
+  void Head(Keys keys) {
+    Require(Checked(client_->Head(keys[0])).value_bytes == value_.size());
   }
   void Delete(Keys keys) { Checked(client_->Delete(keys[0])); }
   void SetTtl(Keys keys) {
@@ -95,6 +102,25 @@ class WhaleJobs {
     for (auto& result : Checked(client_->MultiGet(keys))) {
       Require(Checked(std::move(result)).value == value_);
     }
+  }
+
+  void WriteMany(Keys keys, MutationType type, std::string_view value) {
+    std::vector<Mutation> mutations;
+    for (const std::string_view key : keys) {
+      mutations.push_back({.type = type, .key = key, .value = value});
+    }
+    Check(client_->MultiWrite(mutations).status);
+  }
+  void PutMany(Keys keys) { WriteMany(keys, MutationType::kPut, value_); }
+  void DeleteMany(Keys keys) { WriteMany(keys, MutationType::kDelete, {}); }
+
+  void Transact(Keys keys) {
+    Transaction transaction(client_.get());
+    const auto found = Checked(transaction.MultiGet(keys));
+    for (size_t i = 0; i < keys.size(); ++i) {
+      transaction.Put(keys[i], found.at(i).value_or(ReadResult{}).value + "!");
+    }
+    Checked(transaction.Commit());
   }
 
   void Follow(Keys keys) {

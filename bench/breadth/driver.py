@@ -50,6 +50,9 @@ class WhaleJobs(Jobs):
     async def get(self, keys: Keys) -> bool:
         return bool(await self.done(self.client.get(keys[0])) == self.value)
 
+    async def head(self, keys: Keys) -> bool:
+        return bool((await self.done(self.client.head(keys[0]))).value_bytes == len(self.value))
+
     async def delete(self, keys: Keys) -> bool:
         return bool(await self.done(self.client.delete(keys[0])))
 
@@ -67,6 +70,19 @@ class WhaleJobs(Jobs):
 
     async def get_many(self, keys: Keys) -> bool:
         return bool(await self.done(self.client.get_many(keys)) == [self.value] * len(keys))
+
+    async def put_many(self, keys: Keys) -> bool:
+        versions = await self.done(self.client.put_many(dict.fromkeys(keys, self.value)))
+        return len(versions) == len(keys)
+
+    async def delete_many(self, keys: Keys) -> bool:
+        return bool(await self.done(self.client.delete_many(keys)) == len(keys))
+
+    async def transaction(self, keys: Keys) -> bool:
+        transaction = self.client.transaction()
+        for key, value in zip(keys, await self.done(transaction.get_many(keys))):
+            transaction.put(key, value + b"!")
+        return len((await self.done(transaction.commit())).versions) == len(keys)
 
     async def watch(self, keys: Keys) -> bool:
         self.position = self.position or await self.done(self.client.watch("k:"))

@@ -49,16 +49,16 @@ SECTIONS = {
     "breadth-single": (
         Feature("put", "put", CLIENTS, WRITES, ABSENT, VALUES),
         Feature("get", "get", CLIENTS, READS),
-        Feature("head of a value", "head", ONLY_GATEWAY, READS),
+        Feature("head of a value", "head", CLIENTS, READS),
         Feature("delete", "delete", CLIENTS, WRITES, VALUES, ABSENT),
         Feature("set a TTL", "set_ttl", CLIENTS, WRITES, VALUES, State.EXPIRING),
         Feature("increment", "increment", CLIENTS, [Input(60, 0)], ABSENT, State.COUNTED),
         Feature("take and release a lock", "lock", CLIENTS, [Input(30, 0)], ABSENT, ABSENT)),
     "breadth-many": (
         Feature("get many", "get_many", CLIENTS, BULK_READS),
-        Feature("put many", "put_many", ONLY_GATEWAY, BULK_WRITES, ABSENT, VALUES),
-        Feature("delete many", "delete_many", ONLY_GATEWAY, BULK_WRITES, VALUES, ABSENT),
-        Feature("transaction", "transaction", ONLY_GATEWAY, BULK_WRITES, VALUES,
+        Feature("put many", "put_many", CLIENTS, BULK_WRITES, ABSENT, VALUES),
+        Feature("delete many", "delete_many", CLIENTS, BULK_WRITES, VALUES, ABSENT),
+        Feature("transaction", "transaction", (*SDKS_BUT_JAVA, GATEWAY), BULK_WRITES, VALUES,
                 State.EXTENDED),
         Feature("write and watch", "watch", SDKS_BUT_JAVA, BULK_WRITES, ABSENT, VALUES)),
     "breadth-redis": (
