@@ -11,6 +11,7 @@
 #include "common/hash.h"
 #include "common/placement.h"
 #include "common/printable.h"
+#include "common/rare_branch.h"
 #include "common/status_macros.h"
 #include "common/units.h"
 #include "proto/long_messages.h"
@@ -165,10 +166,10 @@ void BulkWrite::FillWindow() {
       SendAlone(next_, write);
     }
   }
-  for (uint32_t shard = 0; shard < open_.size(); ++shard) SendBatch(shard);
+  for (uint32_t slot = 0; slot < open_.size(); ++slot) SendBatch(slot);
 }
 
-// The open batches come on top of the requests, one for each shard at most.
+// The open batches come on top of the requests, two for each shard at most.
 bool BulkWrite::HasSpaceFor(const Operation& write) const {
   return flights_.size() < kMaxRequests && window_keys_ < kMaxKeys &&
          (window_keys_ == 0 || window_bytes_ + write.value.size() <= kMaxBytes);
@@ -180,19 +181,19 @@ void BulkWrite::AddToBatch(size_t index, const Operation& write) {
       placement.shards == 1
           ? 0
           : placement.ShardOf(write.key, HashKey(write.key)).value();
-  if (shard >= open_.size()) open_.resize(shard + 1);
-  OpenBatch& batch = open_[shard];
+  const bool is_delete = write.type == OperationType::kDelete;
+  const uint32_t slot = 2 * shard + (is_delete ? 1 : 0);
+  if (slot >= open_.size()) open_.resize(slot + 1);
+  OpenBatch& batch = open_[slot];
   if (batch.timeout_ns != write.timeout_ns ||
       batch.full_durability != write.full_durability) {
-    SendBatch(shard);
+    SendBatch(slot);
     batch.timeout_ns = write.timeout_ns;
     batch.full_durability = write.full_durability;
   }
   // A batch would also delete an absent key: it would not tell the program, and
   // watches would report a change.
-  if (write.type == OperationType::kDelete) {
-    batch.request.IfVersion(write.key, kAnyVersion);
-  }
+  if (is_delete) batch.request.IfVersion(write.key, kAnyVersion);
   batch.request.Write(write);
   batch.flight.writes.push_back(index);
   batch.flight.bytes += write.value.size();
@@ -201,12 +202,12 @@ void BulkWrite::AddToBatch(size_t index, const Operation& write) {
   if (batch.flight.writes.size() == kMaxBulkBatchKeys ||
       batch.request.bytes().size() + 2 * sizeof(wire::BatchEntry) >=
           kMaxBulkBatchBytes) {
-    SendBatch(shard);
+    SendBatch(slot);
   }
 }
 
-void BulkWrite::SendBatch(uint32_t shard) {
-  OpenBatch& batch = open_[shard];
+void BulkWrite::SendBatch(uint32_t slot) {
+  OpenBatch& batch = open_[slot];
   if (batch.flight.writes.empty()) return;
   Flight flight = std::exchange(batch.flight, {});
   if (flight.writes.size() == 1) {
@@ -214,7 +215,7 @@ void BulkWrite::SendBatch(uint32_t shard) {
     core_->Submit(write, Track(std::move(flight)));
   } else {
     flight.offsets = batch.request.offsets();
-    core_->SubmitBatchTo(shard, batch.request, batch.full_durability,
+    core_->SubmitBatchTo(slot / 2, batch.request, batch.full_durability,
                          batch.timeout_ns, Track(std::move(flight)));
   }
   batch.request.Clear();
@@ -248,6 +249,7 @@ void BulkWrite::OnBatchResult(const Flight& flight,
                               const OperationResult& result) {
   WHALE_CHECK(flight.offsets.size() == flight.writes.size());
   if (MayConcernOnlySomeKeys(result.status)) {
+    RareBranch<"client: a refused batch goes key by key">();
     // If one key was absent, later batches would probably have one, too.
     if (absl::IsFailedPrecondition(result.status)) batches_deletes_ = false;
     alone_.insert(alone_.end(), flight.writes.begin(), flight.writes.end());

@@ -1,9 +1,9 @@
 // Carries out many independent writes as one call.
 //
-// Short puts and deletes of one shard travel together, as a batch that the
-// program never sees. If a batch is refused for a reason that may concern only
-// some of its keys, each of its writes is sent again by itself. So each key
-// gets the result that a single write would get.
+// Short puts of one shard travel together, as a batch that the program never
+// sees. So do deletes, but apart from puts, which a full pool would refuse. If
+// an absent key or a split is the reason why a batch is refused, each of its
+// writes is sent again by itself. Any other failure is that of all its keys.
 //
 // Only a window of the writes is in flight. That bounds the copies, and leaves
 // requests and buffer space to the client's other calls. The timeout of a write
@@ -91,7 +91,7 @@ class BulkWrite {
   void FillWindow();
   bool HasSpaceFor(const Operation& write) const;
   void AddToBatch(size_t index, const Operation& write);
-  void SendBatch(uint32_t shard);
+  void SendBatch(uint32_t slot);
   void SendAlone(size_t index, const Operation& write);
   Done Track(Flight flight);
   void OnReply(std::list<Flight>::iterator flight, OperationResult&& result);
@@ -108,7 +108,8 @@ class BulkWrite {
 
   size_t next_ = 0;           // the first write that has not started
   std::deque<size_t> alone_;  // of refused batches; not sent again yet
-  // By shard. They are empty except in FillWindow.
+  // Two slots for each shard: that of puts, and that of deletes. They are empty
+  // except in FillWindow.
   std::vector<OpenBatch> open_;
   std::list<Flight> flights_;
   size_t window_keys_ = 0;  // in `flights_` and `open_`, as the bytes

@@ -204,6 +204,23 @@ TEST_F(BulkWriteTest, AbsentKeyMakesDeletesGoAlone) {
   EXPECT_TRUE(absl::IsNotFound(list.results[1].value().status));
 }
 
+TEST_F(BulkWriteTest, DeletesAmongPutsPassAFullPool) {
+  List list(OperationType::kPut, 4);
+  list.writes[1].type = list.writes[3].type = OperationType::kDelete;
+  Start(&list);
+  const std::vector<SentRequest> sent = Take();
+  ASSERT_EQ(sent.size(), 2u);
+  EXPECT_EQ(WrittenKeys(sent[1]), (std::vector<std::string>{"k1", "k3"}));
+  fabric_.Reply(sent[0],
+                {.result = Result::kResourceExhausted,
+                 .epoch = 1,
+                 .detail = static_cast<uint32_t>(wire::Reason::kPoolFull)});
+  Acknowledge({sent[1]});
+  ASSERT_TRUE(is_done_ && absl::IsResourceExhausted(bulk_->status()));
+  EXPECT_EQ(list.Outcomes(), (Counts{{WriteOutcome::kApplied, 2},
+                                     {WriteOutcome::kNotApplied, 2}}));
+}
+
 TEST_F(BulkWriteTest, KeysThatASplitHasPartedGoAlone) {
   List list(OperationType::kPut, 20);
   Start(&list);
