@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <utility>
 
 #include "client/core/core.h"
 #include "sim/coordinator_node.h"
@@ -35,6 +36,8 @@ class ClientNode final : public client::MapSource {
  public:
   // The coordinator that leads now.
   using Coordinator = std::function<CoordinatorNode&()>;
+  using Done = absl::AnyInvocable<void(client::OperationResult)>;
+  using Diversion = std::function<void(const client::Operation&, Done)>;
 
   ClientNode(World* world, SimNetwork* network, Coordinator coordinator,
              const ClientNodeOptions& options);
@@ -46,6 +49,8 @@ class ClientNode final : public client::MapSource {
   SimClock& clock() { return clock_; }
   void Submit(const client::Operation& operation,
               absl::AnyInvocable<void(client::OperationResult)> done);
+  // Unless it is null, `diversion` gets the calls of Submit.
+  void Divert(Diversion diversion) { diversion_ = std::move(diversion); }
   void PauseUntil(int64_t time_ns) { stepper_->PauseUntil(time_ns); }
   // The clock stops too, as when a hypervisor pauses the machine.
   void PauseWithClockUntil(int64_t time_ns) {
@@ -77,6 +82,7 @@ class ClientNode final : public client::MapSource {
   std::unique_ptr<PiecePuts> piece_puts_;  // null: puts are ordinary ones
   std::unique_ptr<client::Core> core_;
   std::unique_ptr<Stepper> stepper_;
+  Diversion diversion_;
 };
 
 }  // namespace whale::sim

@@ -10,6 +10,7 @@
 #include "common/hash.h"
 #include "proto/shard_counts.h"
 #include "sim/bank.h"
+#include "sim/bulk_writer.h"
 #include "sim/checkers/durability.h"
 #include "sim/checkers/exactly_once.h"
 #include "sim/checkers/linearizability.h"
@@ -103,6 +104,10 @@ class Run {
       splitter_ =
           std::make_unique<Splitter>(cluster_.get(), faults_.get(), seed);
     }
+    if (forced.bulk_writes) {
+      bulk_writer_ = std::make_unique<BulkWriter>(&world_, workload_.get(),
+                                                  options_.workload, seed);
+    }
     finals_ =
         std::make_unique<FinalOperations>(&world_, workload_.get(), &history_);
   }
@@ -183,6 +188,7 @@ class Run {
   std::unique_ptr<Bank> bank_;          // may be null
   std::unique_ptr<Splitter> splitter_;  // may be null
   std::unique_ptr<FinalOperations> finals_;
+  std::unique_ptr<BulkWriter> bulk_writer_;  // may be null
   bool has_torn_ = false;
   uint64_t lacking_by_tears_ = 0;  // changes; no update was under way then
   Report report_;
@@ -443,6 +449,7 @@ bool Run::Safety() {
   if (options_.updates > 0) updater_->Start();
   if (bank_ != nullptr) bank_->Start();
   if (splitter_ != nullptr) splitter_->Start();
+  if (bulk_writer_ != nullptr) bulk_writer_->Start();
   operator_->RecordLosses(workload_->keys(), &history_);
   if (options_.faults.lose_values) operator_->StartGivingUp();
   for (int i = 0; i < options_.second_faults; ++i) {
@@ -464,6 +471,7 @@ bool Run::Heal() {
   updater_->Stop();
   if (bank_ != nullptr) bank_->Stop();
   if (splitter_ != nullptr) splitter_->Stop();
+  if (bulk_writer_ != nullptr) bulk_writer_->Stop();
   pool_faults_->Stop();
   link_faults_->Stop();
   clock_faults_->Stop();

@@ -29,6 +29,7 @@ struct Extras {
   bool majority_syncs = false;
   // Primaries get random advice in place of the pacer's. Only by the flag.
   bool random_advice = false;
+  bool bulk_writes = false;  // see bulk_writer.h; only by the flag
 };
 
 struct ScenarioOptions {
