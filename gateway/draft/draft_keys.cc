@@ -45,15 +45,23 @@ void DraftKeys::Want(const std::string& key, KeyUse use) {
 
 void DraftKeys::WantSlot(const std::string& key, KeyUse use, Slot* slot) {
   WHALE_DCHECK(use != KeyUse::kNothing);
-  if (use == KeyUse::kValue &&
-      (slot->read ? *slot->read : slot->entry()).is_head()) {
+  const bool has_head =
+      slot->read ? slot->read->is_head()
+                 : (slot->guess != nullptr && slot->entry().is_head());
+  if (use == KeyUse::kValue && has_head) {
     DropRead(slot);
     slot->written.reset();
     slot->guess = nullptr;
   }
   if (slot->read) return;
-  if (slot->wanted_use == KeyUse::kNothing) wanted_.push_back(key);
-  slot->wanted_use = std::max(slot->wanted_use, use);
+  if (slot->wanted_number == 0) {
+    wanted_.push_back({key, use});
+    slot->wanted_number = wanted_.size();
+    return;
+  }
+  UsedKey& wanted = wanted_.at(slot->wanted_number - 1);
+  WHALE_DCHECK(wanted.key == key);
+  wanted.use = std::max(wanted.use, use);
 }
 
 void DraftKeys::DropRead(Slot* slot) {
@@ -63,23 +71,12 @@ void DraftKeys::DropRead(Slot* slot) {
   slot->read.reset();
 }
 
-std::vector<UsedKey> DraftKeys::TakeWanted() {
-  std::vector<UsedKey> keys;
-  keys.reserve(wanted_.size());
-  for (std::string& key : wanted_) {
-    const KeyUse use = slots_.at(key).wanted_use;
-    keys.push_back({std::move(key), use});
-  }
-  wanted_.clear();
-  return keys;
-}
-
 void DraftKeys::Add(const std::string& key, KeyState&& state) {
   Slot& slot = slots_[key];
   slot.absent_since = state.absent_since();
   slot.watermark = state.watermark;
   slot.read = std::move(state.entry);
-  slot.wanted_use = KeyUse::kNothing;
+  slot.wanted_number = 0;
   ++reads_;
   read_bytes_ += slot.read->value_bytes();
 }
