@@ -49,13 +49,14 @@ void DraftKeys::WantSlot(const std::string& key, KeyUse use, Slot* slot) {
       slot->read ? slot->read->is_head()
                  : (slot->guess != nullptr && slot->entry().is_head());
   if (use == KeyUse::kValue && has_head) {
+    wants_values_ |= slot->read.has_value();
     DropRead(slot);
     slot->written.reset();
     slot->guess = nullptr;
   }
   if (slot->read) return;
   if (slot->wanted_number == 0) {
-    wanted_.push_back({key, use});
+    wanted_.push_back({key, wants_values_ ? KeyUse::kValue : use});
     slot->wanted_number = wanted_.size();
     return;
   }

@@ -36,8 +36,17 @@ void Guesses::BeginRun() {
 // Some scripts get further with absent keys, and others with guesses.
 void Guesses::OnVoidRun(size_t read_keys, size_t wanted_keys) {
   const bool has_found_few = 2 * wanted_keys < read_keys;
-  if (++void_runs_ >= kVoidRunsBeforeGuesses && has_found_few)
-    is_on_ = !is_on_ && !has_given_up_;
+  if (++void_runs_ < std::max(kVoidRunsBeforeGuesses, next_try_)) return;
+  // In a chain of keys, guesses find nothing and only make the runs longer.
+  if (is_on_ && wanted_keys == 1) next_try_ = void_runs_ + void_runs_ / 8;
+  if (has_found_few) is_on_ = !is_on_ && !has_given_up_;
+}
+
+void Guesses::CountTime(absl::Duration time, absl::Duration limit) {
+  time_ += time;
+  if (time_ < limit) return;
+  is_on_ = false;
+  has_given_up_ = true;
 }
 
 bool Guesses::OnUse(const std::string& key, KeyUse use, DraftKeys::Slot* slot) {

@@ -9,7 +9,8 @@
 //
 // A guess never reaches a client or the store, since it stands only for a key
 // that is wanted, and so only in a void run. But a wrong one may make the
-// gateway read keys that the script does not need.
+// gateway read keys that the script does not need. The rest of its run may do
+// anything, so that must not count against any of the script's limits.
 //
 // Thread-safety: none. It may be handed to the side thread.
 #ifndef WHALE_GATEWAY_DRAFT_GUESSES_H_
@@ -20,15 +21,16 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/time/time.h"
 #include "gateway/draft/draft_keys.h"
 
 namespace whale::gateway {
 
 // No guess can tell a name that only another key's value has. A chain of such
 // keys takes one run for each of them, and its time grows with their square.
-inline constexpr int kMaxVoidRuns = 256;
+inline constexpr int kMaxVoidRuns = 1000;
 inline constexpr std::string_view kTooManyRuns =
-    "ERR the script ran again 256 times, each time for a key that it had not "
+    "ERR the script ran again 1000 times, each time for a key that it had not "
     "declared; nothing was written. Declare its keys in KEYS, or follow a long "
     "chain of keys in several calls";
 
@@ -40,6 +42,11 @@ class Guesses {
   int void_runs() const { return void_runs_; }
 
   bool is_on() const { return is_on_; }
+  // The present run has seen a guess.
+  bool is_guessing() const { return max_uses_ != 0; }
+  // A run has taken so long after its first guess. No run guesses once all such
+  // times together have reached `limit`.
+  void CountTime(absl::Duration time, absl::Duration limit);
   // Gives the slot a guess if it needs one. Returns false if the run has
   // guessed for long enough, and must stop. REQUIRES: is_on().
   bool OnUse(const std::string& key, KeyUse use, DraftKeys::Slot* slot);
@@ -59,6 +66,8 @@ class Guesses {
   const DraftKeys::Slot* MostAlike(std::string_view key, KeyUse use) const;
 
   int void_runs_ = 0;
+  int next_try_ = 0;  // no run guesses before so many were void
+  absl::Duration time_;
   bool is_on_ = false;
   bool has_guessed_ = false;
   bool has_given_up_ = false;

@@ -85,6 +85,48 @@ TEST_F(GuessesTest, KeysThatOnlyAGuessHasWantedBreakNoLimit) {
             ":21\r\n");
 }
 
+TEST_F(GuessesTest, KeysThatOnlyAGuessHasWantedBreakNoLimitAfterAConflict) {
+  store_.max_entries = 4096;
+  Set("first", "1");
+  for (int i = 1; i <= 120; ++i)
+    Set(absl::StrCat("k", i), std::string(i <= 20 ? 1 : 1 << 20, 'v'));
+  Send(Encode({"eval",
+               "if redis.call('get', KEYS[1]) == '1' then "
+               "return redis.call('set', KEYS[1], '3') end "
+               "local i = 1 while redis.call('get', 'k' .. i) == 'v' do "
+               "i = i + 1 end return i",
+               "1", "first"}));
+  ASSERT_TRUE(store_.RunOne());
+  Set("first", "2");
+  EXPECT_EQ(Receive(), ":21\r\n");
+}
+
+TEST_F(GuessesTest, PrefixesThatOnlyAGuessHasNamedBreakNoLimit) {
+  for (int i = 1; i <= 10; ++i) Set(absl::StrCat("k", i), "v");
+  EXPECT_EQ(Eval("local i = 1 while redis.call('get', 'k' .. i) do "
+                 "redis.call('keys', 'p' .. i .. ':*') i = i + 1 end return i"),
+            ":11\r\n");
+}
+
+// The loop never ends if a key has the same value as the one before it.
+TEST_F(GuessesTest, EndlessLoopOnAGuessLeavesTheScriptItsTime) {
+  facts_.script_timeout = absl::Milliseconds(250);
+  for (int i = 1; i <= 10; ++i) Set(absl::StrCat("k", i), absl::StrCat(i));
+  EXPECT_EQ(Eval("for i = 1, 50000 do end local n = 0 for i = 1, 10 do "
+                 "local v = redis.call('get', 'k' .. i) + 0 "
+                 "repeat n = n + 1 until n == v end return n"),
+            ":10\r\n");
+}
+
+TEST_F(GuessesTest, ChainTakesOneRunPerKeyAlsoIfItAsksForHeadsFirst) {
+  for (int i = 1; i <= 100; ++i)
+    Set(absl::StrCat("k", i), absl::StrCat("k", i + 1));
+  EXPECT_EQ(Eval("local k = 'k1' while redis.call('exists', k) == 1 do "
+                 "k = redis.call('get', k) end return k"),
+            "$4\r\nk101\r\n");
+  EXPECT_LT(round_trips_, 110);
+}
+
 TEST_F(GuessesTest, ChainOfKeysIsRefusedPastItsLimit) {
   const auto follow = [this](int keys) {
     for (int i = 1; i < keys; ++i)
@@ -95,7 +137,7 @@ TEST_F(GuessesTest, ChainOfKeysIsRefusedPastItsLimit) {
         "n = n + 1 end redis.call('set', 'done', n) return n"));
   };
   EXPECT_EQ(follow(kMaxVoidRuns), absl::StrCat(":", kMaxVoidRuns, "\r\n"));
-  EXPECT_THAT(follow(4 * kMaxVoidRuns),
+  EXPECT_THAT(follow(2 * kMaxVoidRuns),
               ::testing::StartsWith(absl::StrCat("-ERR the script ran again ",
                                                  kMaxVoidRuns, " times")));
   EXPECT_LT(round_trips_, kMaxVoidRuns + 5);

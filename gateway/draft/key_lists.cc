@@ -21,10 +21,12 @@ absl::Status OverListLimits() {
 
 }  // namespace
 
-const KeyLists::Keys* KeyLists::Find(int database, const std::string& prefix) {
+const KeyLists::Keys* KeyLists::Find(int database, const std::string& prefix,
+                                     bool may_want) {
   const auto found = lists_.find({database, prefix});
   if (found != lists_.end()) return &found->second;
-  if (wanted_.size() <= kMaxLists) wanted_.emplace(database, prefix);
+  if (may_want && wanted_.size() <= kMaxLists)
+    wanted_.emplace(database, prefix);
   return nullptr;
 }
 

@@ -33,8 +33,8 @@ class KeyLists {
  public:
   using Keys = std::set<std::string>;
 
-  // Returns null, and wants the list, if it has not been read.
-  const Keys* Find(int database, const std::string& prefix);
+  // Returns null if the list has not been read, and then wants it if it may.
+  const Keys* Find(int database, const std::string& prefix, bool may_want);
   size_t bytes() const { return bytes_; }
   bool has_wanted() const { return !wanted_.empty(); }
   // Reads the wanted lists. `done` runs at once if there are none, and may
