@@ -370,7 +370,7 @@ bool Run::FinishMissing() {
 }
 
 void Run::StartLargePut(const std::string& key) {
-  const std::string name = absl::StrCat("torn", workload_->Stamp());
+  const std::string name = absl::StrCat("t", workload_->operations());
   const std::string value = MakeValue(name, 5000);
   // The client may still retry it when the operator acts.
   workload_->Submit(0,

@@ -88,7 +88,8 @@ class Workload {
   uint64_t bundled_values() const { return gets_.bundled_values(); }
 
   // One operation of the client at `position`, recorded in the history;
-  // `done` gets its number there.
+  // `done` gets its number there. While clients read heads, the first 8 bytes
+  // and the length must tell a value from all others.
   void Submit(size_t position, const client::Operation& operation,
               std::string_view value_name, bool final_read,
               std::function<void(size_t number)> done, bool wants_head = false);

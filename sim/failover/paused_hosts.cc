@@ -169,7 +169,8 @@ bool PausedHosts::IsExcluded() const {
 void PausedHosts::Put(int64_t timeout_ns, std::function<void()> then) {
   workload_->client(writer_).core()->OnWatchedMap(
       *cluster_->coordinator().map());
-  const std::string name = absl::StrCat("aimed", workload_->Stamp());
+  const std::string name = absl::StrCat(
+      "a", absl::Dec(++puts_, absl::kZeroPad4), workload_->Stamp());
   const std::string value = MakeValue(name, 0);
   workload_->Submit(writer_,
                     {.type = client::OperationType::kPut,

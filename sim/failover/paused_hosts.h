@@ -69,6 +69,7 @@ class PausedHosts {
   Prng random_;
   bool is_stopped_ = false;
   int faults_ = 0;
+  int puts_ = 0;
   size_t writer_ = 0;  // a position in the workload
 
   // Of the fault that is under way.
