@@ -24,6 +24,8 @@ LongPage::Outcome LongPage::Grow(const ReplicaState& state,
   size_t keys_before = 0;
   if (!bytes_.empty()) {
     RareBranch<"list: a page grows in another turn">();
+    // Otherwise a late step would have to copy all that the others have found.
+    bytes_.reserve(options.most_bytes);
     const wire::ListPage header = HeaderOfList(bytes_);
     options.from.place = header.next.place;
     options.from.after = header.next.after;

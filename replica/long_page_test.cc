@@ -123,6 +123,22 @@ TEST_F(LongPageTest, RarePrefixTakesOnePageOfManyShortSteps) {
   EXPECT_GE(steps_, kManyKeys / 810);
 }
 
+// With so many keys, a page of the index has about 375 entries.
+TEST_F(LongPageTest, StepWithValuesTakesNoWholeLargeIndexPage) {
+  PutMany();
+  KeyListOptions options{.most_bytes = kLongBytes, .with_values = true};
+  while (options.from.place < wire::kListEnd) {
+    LongPage page;
+    page.Grow(*state_, options);
+    const wire::ListPage header = Take(page.bytes());
+    EXPECT_LE(header.keys, 270u);
+    options.from = header.next;
+  }
+  ExpectEachKeyOnce();
+  ListAll({.most_bytes = kShortBytes, .with_values = true});
+  ExpectEachKeyOnce();
+}
+
 TEST_F(LongPageTest, SmallMaxOfKeysGetsOneStep) {
   PutMany();
   const int pages =
