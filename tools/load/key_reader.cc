@@ -22,8 +22,10 @@ namespace {
 
 constexpr uint32_t kWalkLanes = wire::kMaxListsPerClient;
 constexpr size_t kMaxKeyReads = 256;
-// Values that are being read, or wait behind a slow one.
-constexpr size_t kMaxWaitingValueBytes = 64 * kMiB;
+// Values that are being read, or wait behind a slow one. With the value that
+// exceeds it, they fit into the memory that glibc keeps for the next ones
+// (client/base/kept_pages.h).
+constexpr size_t kMaxWaitingValueBytes = 2 * kMaxValueBytes;
 // A page that has taken longer may have lain unread, so its TTLs are too long.
 constexpr int64_t kMaxPageAgeForTtlNs = 1'000'000'000;
 constexpr absl::Duration kMaxReplyWait = absl::Milliseconds(100);
