@@ -14,6 +14,10 @@ away, so its pool is stale. After more writes, all processes are killed.
 With --majority, the cluster has the policy `--syncs majority`, and server 2
 returns, too. Its disk then stalls during the last writes, and all hosts lose
 power. So server 2 is a member whose pool lacks acknowledged writes.
+
+From cluster version 21 on, the log also has a batch with more entries than
+version 20 allows. make_store_sample.py writes a sample of what only the
+configuration store remembers.
 """
 import base64
 import json
@@ -34,6 +38,7 @@ TTL_MS = 5 * 365 * 86_400_000
 # Small values go to all replicas at once, large ones along the chain.
 VALUE_BYTES = (0, 1, 40, 700, 5000, 70_000)
 LARGE_BYTES = 3_000_000
+BATCH_KEYS = 4097
 
 
 def line(key: bytes, value: bytes, ttl_ms: int = 0) -> bytes:
@@ -67,6 +72,19 @@ class Writer:
         for i in range(30 * number, 30 * number + 5):
             self.cluster.tool("delete", f"key{i}")
             del self.lines[b"key%d" % i]
+
+    def put_batch(self) -> None:
+        """A gateway refuses an MSET that it cannot write as one batch."""
+        records = {b"batch%d" % i: b"%d" % i for i in range(BATCH_KEYS)}
+        port = self.cluster.port + 1
+        gateway = self.cluster.start_gateway(port, "--timeout", "60s")
+        reply = run("redis-cli", "-p", port, "mset",
+                    *(word.decode() for pair in records.items() for word in pair)).stdout
+        if reply != b"OK\n":
+            raise RuntimeError(f"the MSET failed: {reply!r}")
+        gateway.terminate()
+        gateway.wait()
+        self.lines.update({key: line(key, value) for key, value in records.items()})
 
     def save(self, path: Path) -> None:
         path.write_bytes(b"".join(self.lines.values()))
@@ -134,6 +152,8 @@ def write_history(whale: str, work: Path, name: str, majority: bool) -> None:
         for turn in range(30 if has_backups else 4):
             writer.put({b"large": bytes([65 + turn]) * LARGE_BYTES})
         writer.round(2)
+        if cluster.status().get("cluster_version", 0) >= 21:
+            writer.put_batch()
         back_up(3)
         kill_under_load(cluster, writer, 2)
         cluster.wait_until_served_by(1, 3)

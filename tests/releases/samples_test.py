@@ -90,14 +90,14 @@ class SamplesTest(unittest.TestCase):
         for key, expiry in expiries(dump.stdout, time.time()).items():
             self.assertAlmostEqual(expiry, listed[key], delta=MAKING_SECONDS, msg=key)
 
-    def open_whole(self, cluster, name):
+    def open_whole(self, cluster, name, version=OLDEST_SPOKEN):
         """Starts the sample's cluster, and compares what it serves with its pools."""
         before = time.time()
         stored = self.dump_pools(cluster.pools()).stdout
         earliest, latest = expiries(stored, before), expiries(stored, time.time())
         cluster.start()
         cluster.wait_until_served_by(1, 2, 3)
-        self.assertEqual(versions(cluster), {OLDEST_SPOKEN})
+        self.assertEqual(versions(cluster), {version})
         before = time.time()
         dump = self.dump(cluster)
         after = time.time()
@@ -164,15 +164,15 @@ class SamplesTest(unittest.TestCase):
             self.assertIn(b"different clusters",
                           self.dump_pools(pools, code=2).stderr)
 
-    def serve(self, name, shards):
+    def serve(self, name, shards, version=OLDEST_SPOKEN):
         cluster = self.unpack(name, shards)
         self.assert_has(self.dump_pools(cluster.pools()), name)
-        self.open_whole(cluster, name)
-        # The old backups are continued, not begun again.
+        self.open_whole(cluster, name, version)
+        # The old backups are continued. A new full one would repeat make_sample.py's value of 3 MB.
         backups = self.work / f"{name}-backup"
         summary = json.loads(cluster.tool("backup", "--json", backups).stdout)
         self.assertEqual(summary["forked_shards"], 0)
-        self.assertLess(summary["bytes"], 1_000_000)
+        self.assertLess(summary["bytes"], 2_000_000)
         cluster.tool("put", "new", "write")
         cluster.stop_all()
         return backups
@@ -365,7 +365,12 @@ class SamplesTest(unittest.TestCase):
         self.serve_and_restore("format20-majority")
 
     def test_format20_keeps_its_policy_and_its_writes_if_a_disk_is_lost(self):
-        name = "format20-majority"
+        self.lose_a_disk("format20-majority")
+
+    def test_format21_keeps_its_policy_and_its_writes_if_a_disk_is_lost(self):
+        self.lose_a_disk("format21-majority")
+
+    def lose_a_disk(self, name):
         cluster = self.unpack(name)
         lagging = self.dump_pools([cluster.pools()[1]])
         self.assertIn(b"at least 2 of its servers", lagging.stderr)
@@ -377,8 +382,54 @@ class SamplesTest(unittest.TestCase):
         self.assertIn(b"key179", records(self.dump(cluster).stdout))
         self.assertIn(b"a write waits for 2 of 3 disks", cluster.tool("status").stdout)
 
-    def serve_and_restore(self, sample):
-        backups = self.serve(sample, shards=1)
+    def test_format21_is_served_after_a_large_batch_and_a_power_loss(self):
+        self.serve_and_restore("format21-majority", version=21)
+
+    def open_store_sample(self):
+        """Returns the cluster, and what make_store_sample.py has noted."""
+        name = "format21-store"
+        cluster, access = self.unpack(name), self.work / f"{name}-access"
+        cluster.coordinator_flags += ["--tokens", access / "tokens"]
+        cluster.server_flags += ["--token-file", access / "server.token"]
+        cluster.client_flags += ["--token-file", access / "admin.token"]
+        cluster.start()
+        cluster.wait_until_served_by(2, 3)
+        self.assert_has(self.dump(cluster), name)
+        return cluster, json.loads((self.work / f"{name}.json").read_text())
+
+    def test_format21_hides_older_changes_from_its_new_token(self):
+        cluster, noted = self.open_store_sample()
+        position = self.work / "position"
+        position.write_text(noted["position"])
+        new = ("--cluster", cluster.address, "--timeout", "60s",
+               "--token-file", self.work / "format21-store-access/new.token")
+        self.assertEqual(run(WHALE, "get", "password", *new).stdout, b"see the vault")
+        refused = run(WHALE, "watch", "--position-file", position, *new, code=2)
+        self.assertIn(b"older than this client's token", refused.stderr)
+        cluster.spawn("watch", "watch", "--position-file", position, "--timeout", "60s",
+                      *cluster.client_flags)
+        wait_for("the old value", lambda: "password\tsecret" in cluster.log("watch"))
+
+    def test_format21_keeps_its_plan_and_its_kept_pool(self):
+        cluster, noted = self.open_store_sample()
+        self.assertEqual(cluster.status()["in_maintenance"], [3])
+        guard = "--if-revision", noted["revision"]
+        self.assertIn(b"was accepted before",
+                      cluster.tool("admin", "replace-server", 3, 4, *guard).stdout)
+        self.assertIn(b"read the status",
+                      cluster.tool("admin", "cancel", *guard, code=2).stderr)
+        self.assertIn(b"stays on servers 3, 2, 1", cluster.tool("admin", "cancel").stdout)
+        wait_for("the kept pool", lambda: b"is kept" in cluster.tool("status", code=None).stdout)
+        cluster.stop(1)
+        salvaged = run(WHALE, "dump", "--salvage", "--pool", cluster.pools()[0], "-")
+        self.assertEqual(salvaged.stdout.count(b"\tpaid"), 60)
+        cluster.start(1)
+        cluster.tool("admin", "choose-branch", 0, 2, "--confirm")
+        cluster.wait_until_served_by(1, 2, 3)
+        self.assert_has(self.dump(cluster), "format21-store")
+
+    def serve_and_restore(self, sample, version=OLDEST_SPOKEN):
+        backups = self.serve(sample, shards=1, version=version)
         cluster = self.empty_cluster()
         for number in sample_or_full((3, 4), (1, 2, 3, 4)):
             cluster.tool("restore", backups, "--overwrite", "--backup", number,
