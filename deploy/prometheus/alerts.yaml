@@ -264,9 +264,12 @@ groups:
           description: A revoked token may work again under the next leader. `whale status` names the coordinators.
       - alert: WhaleBackupOld
         # The series vanish if their host is lost, replaced or rolled back, and so do the backups.
+        # After 14 days only the alert itself remembers them, until a host schedules backups again.
         expr: >-
           time() - max(last_over_time(whale_backup_last_complete_timestamp_seconds[14d])
           and last_over_time(whale_backup_scheduled[14d]) == 1) > 3 * 3600
+          or max(last_over_time(ALERTS{alertname="WhaleBackupOld"}[1d]))
+          unless max(max_over_time(whale_backup_scheduled[14d])) == 1
         for: 1h
         labels: {severity: critical}
         annotations:
