@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Upgrades a cluster of the last release under load, rolls it back, upgrades
-it again, raises its version, and switches `--syncs majority` on.
+it again, raises its version, and switches to the other policy for syncs.
 
   rolling_upgrade.py OLD_WHALE NEW_WHALE
 
@@ -11,7 +11,8 @@ step, the commands of both releases must work, and their gateways change the
 same hashes and sets. No TTL may end early. tests/full.sh builds OLD_WHALE.
 
 WHALE_TEST_FABRIC names the fabrics, by default shm and tcp. tests/verbs/on_mock.sh sets it.
-The last fabric runs a second time with `--failover lease`.
+The last fabric runs a second time with `--failover lease`, and a third time with
+`--syncs majority` from the start. The pools are on the disk of /var/tmp.
 """
 import json
 import os
@@ -36,6 +37,8 @@ from support.cluster import (COORDINATOR, DEADLINE_SECONDS, SERVERS, Cluster,  #
 PADDING_BYTES = (0, 20_000)
 # The longest values of a short request, of a short reply and of a long message.
 EDGE_BYTES = (4096, 8136, 40 * 1024)
+# By the policy for syncs. Pools that would not survive a power loss never get the lower number.
+DISKS_PER_WRITE = {"all": 3, "majority": 2}
 
 
 class Counter(threading.Thread):
@@ -228,12 +231,9 @@ def expect_failure(result: "subprocess.CompletedProcess[bytes]",
         raise AssertionError(f"expected {words!r}: {result}")
 
 
-def switch_to_majority(cluster: Cluster, new: str) -> None:
-    cluster.tool("admin", "set-policy", "--syncs", "majority", "--wait", whale=new)
-    expect_disks_per_write(cluster, new, 2)
+def expect_syncs(cluster: Cluster, new: str, syncs: str) -> None:
+    disks = DISKS_PER_WRITE[syncs]
 
-
-def expect_disks_per_write(cluster: Cluster, new: str, disks: int) -> None:
     def is_there() -> bool:
         status = json.loads(cluster.tool("status", "--json", whale=new, code=None).stdout)
         return all(shard["disks_per_write"] == disks and len(shard["replicas"]) == len(SERVERS)
@@ -260,7 +260,8 @@ def stop_readers(readers: list[Reader]) -> None:
     print(f"{sum(reader.count for reader in readers)} reads, none stale")
 
 
-def upgrade(old: str, new: str, fabric: str, failover: str, work: Path, port: int) -> None:
+def upgrade(old: str, new: str, fabric: str, failover: str, syncs: str, work: Path,
+            port: int) -> None:
     # The coordinator is upgraded last on one fabric, and first on the others.
     order = ([*SERVERS, COORDINATOR] if fabric == "shm"
              else [COORDINATOR, *SERVERS])
@@ -276,7 +277,7 @@ def upgrade(old: str, new: str, fabric: str, failover: str, work: Path, port: in
     with ExitStack() as stack:
         cluster = stack.enter_context(Cluster(old, work, port, shards=2))
         cluster.lease = None  # as the release ships it
-        cluster.coordinator_flags += ["--failover", failover]
+        cluster.coordinator_flags += ["--failover", failover, "--syncs", syncs]
         cluster.server_flags += ["--fabric", fabric, "--domain", "disk"]
         if fabric != "shm":
             cluster.server_flags += ["--fabric-listen", "127.0.0.1:0"]
@@ -294,7 +295,9 @@ def upgrade(old: str, new: str, fabric: str, failover: str, work: Path, port: in
             if step == raise_at:
                 cluster.tool("admin", "raise-version", whale=new)
             if step == switch_at:
-                switch_to_majority(cluster, new)
+                syncs = "majority" if syncs == "all" else "all"
+                cluster.tool("admin", "set-policy", "--syncs", syncs, "--wait", whale=new)
+            expect_syncs(cluster, new, syncs)
             expect_version(cluster, newest_version(old if step < raise_at else new))
             cluster.stop(member)
             cluster.start(member, whale=whale)
@@ -305,8 +308,9 @@ def upgrade(old: str, new: str, fabric: str, failover: str, work: Path, port: in
             use_commands(cluster, new, f"new{step}")
             collections.use()
             lifetimes.use()
-            print(f"{fabric}, {failover} failover: member {member} runs {whale}", flush=True)
-        expect_disks_per_write(cluster, new, 2)
+            print(f"{fabric}, {failover} failover, syncs {syncs}: member {member} runs {whale}",
+                  flush=True)
+        expect_syncs(cluster, new, syncs)
         stop_readers(readers)
         for counter in counters:
             counter.stops.set()
@@ -325,9 +329,11 @@ def upgrade(old: str, new: str, fabric: str, failover: str, work: Path, port: in
 def main(old: str, new: str) -> None:
     port = reserve_ports()
     fabrics = os.environ.get("WHALE_TEST_FABRIC", "shm tcp").split()
-    for fabric, failover in [*((fabric, "fast") for fabric in fabrics), (fabrics[-1], "lease")]:
-        with tempfile.TemporaryDirectory() as work:
-            upgrade(old, new, fabric, failover, Path(work), port)
+    runs = [(fabric, "fast", "all") for fabric in fabrics]
+    runs += [(fabrics[-1], "lease", "all"), (fabrics[-1], "fast", "majority")]
+    for fabric, failover, syncs in runs:
+        with tempfile.TemporaryDirectory(dir="/var/tmp") as work:
+            upgrade(old, new, fabric, failover, syncs, Path(work), port)
 
 
 if __name__ == "__main__":
