@@ -12,6 +12,7 @@
 
 #include "common/cluster_clock.h"
 #include "common/prng.h"
+#include "proto/listed_type.h"
 #include "proto/long_messages.h"
 #include "replica/test_store.h"
 
@@ -234,18 +235,41 @@ TEST_F(LongPageTest, ShortValuesComeWithTheirKeysOnRequest) {
   ListAll({.most_bytes = kLongBytes, .with_values = true, .clock_ms = 200});
   EXPECT_EQ(seen_["empty"].value, "");
   EXPECT_EQ(seen_["short"].value, std::string(1024, 's'));
-  EXPECT_EQ(seen_["short"].listed.flags, wire::kListedValue);
-  EXPECT_EQ(seen_["long"].listed.flags, 0);
+  EXPECT_EQ(seen_["short"].listed.flags,
+            wire::kListedValue | wire::kListedPlain);
+  EXPECT_EQ(seen_["long"].listed.flags, wire::kListedPlain);
   EXPECT_EQ(seen_["long"].listed.value_bytes, 1025u);
   EXPECT_EQ(seen_["updated"].value, "without its answer");
   EXPECT_EQ(seen_["expiring"].value, "e");
   EXPECT_EQ(seen_["expiring"].ttl.lifetime_ms, 300u);
   EXPECT_EQ(seen_["expiring"].ttl.expires_ms, kClusterTimeBeginsMs + 500u);
   EXPECT_EQ(seen_["typed"].listed.flags,
-            wire::kListedValue | wire::kListedTyped);
+            wire::kListedValue | wire::kListedTyped | 't' << 8);
   // A client of 0.20.0 would refuse a page with any.
   ListAll({.most_bytes = kLongBytes});
-  for (const auto& [key, seen] : seen_) EXPECT_EQ(seen.listed.flags, 0) << key;
+  for (const auto& [key, seen] : seen_) {
+    EXPECT_EQ(seen.listed.flags & (wire::kListedValue | wire::kListedTtl), 0)
+        << key;
+  }
+}
+
+TEST_F(LongPageTest, EachKeyComesWithItsTypeWhateverItsLength) {
+  const auto put_typed = [this](std::string_view key, std::string_view value) {
+    return Append(logstore::RecordType::kPut, key, value, /*expiry=*/0,
+                  logstore::kFlagTyped);
+  };
+  ASSERT_TRUE(Put("plain", "hash"));
+  ASSERT_TRUE(put_typed("long", "h" + std::string(5000, 'x')));
+  ASSERT_TRUE(put_typed("high", "\xff"));
+  ASSERT_TRUE(put_typed("empty", ""));
+  ASSERT_TRUE(put_typed("replaced", "s"));
+  ASSERT_TRUE(Put("replaced", "s"));
+  ListAll({.most_bytes = kLongBytes});
+  EXPECT_EQ(seen_["plain"].listed.flags, wire::kListedPlain);
+  EXPECT_EQ(seen_["long"].listed.flags, wire::kListedTyped | 'h' << 8);
+  EXPECT_EQ(wire::FirstByteOf(seen_["high"].listed), '\xff');
+  EXPECT_EQ(seen_["empty"].listed.flags, wire::kListedTyped);
+  EXPECT_EQ(seen_["replaced"].listed.flags, wire::kListedPlain);
 }
 
 }  // namespace

@@ -2,8 +2,10 @@
 
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "client/base/key_list.h"
 #include "common/rare_branch.h"
+#include "proto/listed_type.h"
 #include "sim/bank.h"
 #include "sim/network/page_timeout.h"
 #include "sim/updater.h"
@@ -13,6 +15,17 @@ namespace {
 
 constexpr int64_t kMostBetweenListsNs = 20 * kMillisecond;
 constexpr int64_t kMostBetweenPagesNs = kMillisecond;
+
+// REQUIRES: the key is not the bank's, whose values change their types.
+bool HasRightType(const client::ListedEntry& entry) {
+  const int type =
+      entry.listed.flags & (wire::kListedPlain | wire::kListedTyped);
+  const bool is_hash = entry.key == "updated-hash";
+  if (!is_hash && entry.key != "updated-set") return type == wire::kListedPlain;
+  RareBranch<"list: a key is a hash or set">();
+  return type == wire::kListedTyped &&
+         wire::FirstByteOf(entry.listed) == (is_hash ? 'h' : 's');
+}
 
 }  // namespace
 
@@ -60,7 +73,13 @@ void Lister::TakePage(int64_t asked, const client::OperationResult& result) {
   }
   const int64_t now = workload_->Stamp();
   client::ForEachEntry(result.value, [&](const client::ListedEntry& entry) {
-    if (Updater::IsUpdated(entry.key) || Bank::Owns(entry.key)) return;
+    if (Bank::Owns(entry.key)) return;
+    if (!HasRightType(entry)) {
+      wrong_type_ = absl::StrCat("key ", NameOfKey(entry.key),
+                                 " was listed with a wrong type, in the flags ",
+                                 entry.listed.flags);
+    }
+    if (Updater::IsUpdated(entry.key)) return;
     listing_.keys.push_back({.key = NameOfKey(entry.key),
                              .version = entry.listed.version,
                              .asked = asked,

@@ -31,6 +31,8 @@ class Lister {
   uint64_t listed() const { return listed_; }
   // Why the last page was refused.
   const std::string& refusal() const { return refusal_; }
+  // Tells of a key that was listed with a wrong type. Empty: there was none.
+  const std::string& wrong_type() const { return wrong_type_; }
 
  private:
   void Begin();
@@ -48,6 +50,7 @@ class Lister {
   checkers::Listing listing_;
   std::string cursor_;
   std::string refusal_;
+  std::string wrong_type_;
   uint64_t listed_ = 0;
 };
 

@@ -533,7 +533,8 @@ bool Run::FinalLists() {
   // The one under way, and one of all that the final reads have found.
   const uint64_t enough = lister_->listed() + 2;
   if (RunUntil(kFinalNs, [&] { return lister_->listed() >= enough; })) {
-    return true;
+    return lister_->wrong_type().empty() ||
+           Fails(Result::kSafety, lister_->wrong_type());
   }
   return Fails(Result::kLiveness,
                absl::StrCat("keys cannot be listed after everything healed: ",
