@@ -1,8 +1,11 @@
 #include "client/sdk/internals.h"
 
+#include <memory>
 #include <utility>
 
+#include "client/sdk/conversions.h"
 #include "client/sdk/sdk_impl.h"
+#include "proto/shard_counts.h"
 
 namespace whale {
 
@@ -31,6 +34,24 @@ void ClientInternals::Head(Client& client, std::string_view key,
   Client::Impl& impl = *client.impl_;
   impl.core().Head(key, impl.GetOptionsOf(options),
                    impl.Later(std::move(done)));
+}
+
+void ClientInternals::ListKeys(Client& client, const ListOptions& options,
+                               ListDone done) {
+  Client::Impl& impl = *client.impl_;
+  // The map may be a newer one when `done` runs.
+  auto counts = std::make_shared<ShardCounts>();
+  client::Done later =
+      impl.Later([counts, cursor = options.cursor, done = std::move(done)](
+                     const client::OperationResult& page) mutable {
+        done(client::ToListResult(page, cursor, *counts), page.value);
+      });
+  impl.Submit(client::MakeList(options), options.timeout,
+              [&impl, counts, later = std::move(later)](
+                  client::OperationResult&& page) mutable {
+                *counts = CountsOf(impl.core().map());
+                later(std::move(page));
+              });
 }
 
 void ClientInternals::Submit(Client& client, client::Operation operation,

@@ -34,6 +34,12 @@ class ClientInternals {
   // As HeadAsync, with the result of Core::Head.
   static void Head(Client& client, std::string_view key,
                    const ReadOptions& options, client::Done&& done);
+  // As ListKeysAsync. With a result, `done` also gets the page that the server
+  // has sent (client/base/key_list.h).
+  using ListDone = absl::AnyInvocable<void(absl::StatusOr<ListResult>&& result,
+                                           std::string_view page)>;
+  static void ListKeys(Client& client, const ListOptions& options,
+                       ListDone done);
   // Starts an operation that has no public call, by default with the client's
   // timeout. `done` runs inside Poll.
   static void Submit(Client& client, client::Operation operation,

@@ -156,19 +156,12 @@ absl::StatusOr<ListResult> Client::ListKeys(const ListOptions& options) {
 }
 
 void Client::ListKeysAsync(const ListOptions& options, ListDone done) {
-  // The map may be a newer one when `done` runs.
-  auto counts = std::make_shared<ShardCounts>();
-  Impl::Done later =
-      impl_->Later([counts, cursor = options.cursor, done = std::move(done)](
-                       const OperationResult& page) mutable {
-        done(client::ToListResult(page, cursor, *counts));
+  ClientInternals::ListKeys(
+      *this, options,
+      [done = std::move(done)](absl::StatusOr<ListResult>&& result,
+                               std::string_view) mutable {
+        done(std::move(result));
       });
-  impl_->Submit(client::MakeList(options), options.timeout,
-                [impl = impl_.get(), counts,
-                 later = std::move(later)](OperationResult&& page) mutable {
-                  *counts = CountsOf(impl->core().map());
-                  later(std::move(page));
-                });
 }
 
 absl::Status Client::WaitReplicated(absl::Duration timeout) {

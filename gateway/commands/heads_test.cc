@@ -80,6 +80,34 @@ TEST_F(HeadsTest, QuestionsFetchNoValueAcrossGroupsOrInAnotherDatabase) {
   EXPECT_EQ(fetched_values(), 0);
 }
 
+TEST_F(HeadsTest, ScanAsksForTypesOnlyIfTheListHasNone) {
+  const auto expect_types = [this] {
+    for (const auto& [type, keys] : {std::pair("string", "*1\r\n$5\r\nlarge"),
+                                     {"HASH", "*1\r\n$4\r\nhash"},
+                                     {"set", "*1\r\n$3\r\nset"},
+                                     {"set match h*", "*0"},
+                                     {"list", "*0"},
+                                     {"none", "*0"}}) {
+      EXPECT_EQ(Say(absl::StrCat("scan 0 count 100 type ", type)),
+                absl::StrCat("*2\r\n$1\r\n0\r\n", keys, "\r\n"))
+          << type;
+    }
+  };
+  // Any client can store such values, and they are neither hashes nor sets.
+  store_.values["empty"] = {.version = 1, .typed = true};
+  store_.values["other"] = {.value = "?", .version = 1, .typed = true};
+  expect_types();
+  EXPECT_EQ(store_.gets, 0);
+  Say("select 3");
+  Fill();
+  expect_types();
+  EXPECT_EQ(store_.gets, 0);
+  store_.lists_types = false;
+  expect_types();
+  EXPECT_GT(store_.heads, 0);
+  EXPECT_EQ(fetched_values(), 0);
+}
+
 TEST_F(HeadsTest, ScriptsFetchOnlyTheValuesThatTheyUse) {
   const std::string script = "return redis.call('STRLEN', KEYS[1] or 'large')";
   EXPECT_EQ(Do({"eval", script, "0"}), ":100000\r\n");

@@ -31,12 +31,12 @@ constexpr int kRandomPages = 16;
 constexpr uint64_t kRandomPageKeys = 256;
 
 // Gets each page, and returns true for the next one. Else it finishes the call.
-using PageTaker = std::function<bool(ListResult& page)>;
+using PageTaker = std::function<bool(KeyPage& page)>;
 
 // On a draft, one page has all keys.
 void Walk(Call& call, int database, ListOptions options, PageTaker take) {
   if (call.draft() != nullptr) {
-    ListResult page;
+    KeyPage page;
     for (std::string& key : call.draft()->List(options.prefix)) {
       page.keys.push_back({.key = std::move(key)});
     }
@@ -68,7 +68,7 @@ void WalkOnce(Call& call, const ListOptions& options, const PageTaker& take,
   shards = std::max<uint64_t>(shards, cluster.placement().shards);
   const auto walk = [&call, options, take, shards](const ListResult&) {
     Walk(call, call.database(), options,
-         [&call, options, take, shards, own = take](ListResult& page) {
+         [&call, options, take, shards, own = take](KeyPage& page) {
            if (ShardAt(page.cursor) < shards) return own(page);
            WalkOnce(call, options, take, ShardAt(page.cursor) + 1);
            return false;
@@ -110,7 +110,7 @@ void FinishWithKeys(Call& call, std::optional<uint64_t> cursor,
   call.Finish();
 }
 
-// The end of SCAN with TYPE. A list does not tell types, but heads do.
+// The end of SCAN with TYPE at a server of 0.20.0, whose lists have no types.
 class TypeFilter final : public Fanout {
  public:
   using Fanout::Fanout;
@@ -148,8 +148,8 @@ struct SearchOptions {
 };
 
 void FinishSearch(Call& call, const SearchOptions& search, uint64_t cursor,
-                  std::vector<std::string> keys) {
-  if (search.type) {
+                  std::vector<std::string> keys, bool needs_heads) {
+  if (needs_heads) {
     return std::make_shared<TypeFilter>(&call)->Start(std::move(keys),
                                                       *search.type, cursor);
   }
@@ -162,30 +162,42 @@ void StartSearch(Call& call, ListOptions options, const SearchOptions& search) {
     return call.FinishWithError(kPatternTooLong);
   }
   options.prefix = PrefixOf(search.pattern);
-  const PageTaker take =
-      [&call, search, pattern = Glob(search.pattern), bytes = size_t{0},
-       keys = std::vector<std::string>()](ListResult& page) mutable {
-        const size_t before = bytes + keys.size() * sizeof(std::string);
-        for (ListedKey& listed : page.keys) {
-          if (!pattern.Matches(listed.key)) continue;
-          bytes += keys.emplace_back(std::move(listed.key)).size();
-        }
-        if (bytes > kMostKeyBytes) {
-          call.FinishWithError(
-              "ERR the keys have more than 64 MiB together; use SCAN");
-          return false;
-        }
-        const size_t added = bytes + keys.size() * sizeof(std::string) - before;
-        if (call.draft() == nullptr && !call.Hold(added)) {
-          call.Defer();
-          return false;
-        }
-        const std::optional<uint64_t> cursor =
-            page.cursor.empty() ? 0 : ScanCursorTo(page.cursor);
-        if (!page.cursor.empty() && (!search.is_scan || !cursor)) return true;
-        FinishSearch(call, search, cursor.value_or(0), std::move(keys));
-        return false;
-      };
+  // Most patterns are a prefix and a star, which is faster to match as such.
+  const bool is_prefix = search.pattern.substr(options.prefix.size()) == "*";
+  const PageTaker take = [&call, search, prefix = options.prefix, is_prefix,
+                          pattern = Glob(search.pattern), bytes = size_t{0},
+                          keys = std::vector<std::string>(),
+                          needs_heads = false](KeyPage& page) mutable {
+    const size_t before = bytes + keys.size() * sizeof(std::string);
+    WHALE_CHECK(!search.type || page.types.size() == page.keys.size());
+    for (size_t i = 0; i < page.keys.size(); ++i) {
+      if (search.type && page.types[i].empty()) {
+        needs_heads = true;
+      } else if (search.type && page.types[i] != *search.type) {
+        continue;
+      }
+      std::string& key = page.keys[i].key;
+      if (is_prefix ? key.starts_with(prefix) : pattern.Matches(key)) {
+        bytes += keys.emplace_back(std::move(key)).size();
+      }
+    }
+    if (bytes > kMostKeyBytes) {
+      call.FinishWithError(
+          "ERR the keys have more than 64 MiB together; use SCAN");
+      return false;
+    }
+    const size_t added = bytes + keys.size() * sizeof(std::string) - before;
+    if (call.draft() == nullptr && !call.Hold(added)) {
+      call.Defer();
+      return false;
+    }
+    const std::optional<uint64_t> cursor =
+        page.cursor.empty() ? 0 : ScanCursorTo(page.cursor);
+    if (!page.cursor.empty() && (!search.is_scan || !cursor)) return true;
+    FinishSearch(call, search, cursor.value_or(0), std::move(keys),
+                 needs_heads);
+    return false;
+  };
   if (!search.is_scan) return WalkOnce(call, options, take);
   Walk(call, call.database(), std::move(options), take);
 }
@@ -328,7 +340,7 @@ class Flush final : public Fanout {
   void Next() {
     options_.cursor = page_.cursor;
     store_.ListKeys(options_, [this, self = shared_from_this()](
-                                  absl::StatusOr<ListResult> page) {
+                                  absl::StatusOr<KeyPage> page) {
       if (!page.ok()) return FinishWithFailure(AsReadFailure(page.status()));
       call_.OnProgress();
       page_ = *std::move(page);
@@ -358,7 +370,7 @@ class Flush final : public Fanout {
   Store& store_;
   bool has_more_databases_;
   ListOptions options_;
-  ListResult page_;
+  KeyPage page_;
 };
 
 void RunFlush(Call& call) {

@@ -38,7 +38,7 @@ void KeyLists::ReadWanted(Keyspace* cluster, std::function<bool()> on_page,
   WalkKeys(
       cluster->store(name.first), {.prefix = name.second},
       [this, cluster, &keys = lists_[name], on_page = std::move(on_page),
-       done = std::move(done)](absl::StatusOr<ListResult>& page) mutable {
+       done = std::move(done)](absl::StatusOr<KeyPage>& page) mutable {
         for (size_t i = 0; page.ok() && i < page->keys.size(); ++i) {
           bytes_ += page->keys[i].key.size() + kListedKeyOverheadBytes;
           keys.insert(std::move(page->keys[i].key));

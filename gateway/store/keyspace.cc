@@ -32,19 +32,19 @@ class NumberedStore final : public Store {
     store_.Write(stored, std::move(done));
   }
   // A prefix that no key can have is shortened, so callers must match the keys.
-  void ListKeys(const ListOptions& options, Client::ListDone done) override {
+  void ListKeys(const ListOptions& options, ListDone done) override {
     ListOptions stored = options;
     stored.prefix = Stored(options.prefix).substr(0, kMaxKeyBytes);
     stored.with_reserved = true;
-    store_.ListKeys(stored, [done = std::move(done)](
-                                absl::StatusOr<ListResult> page) mutable {
-      if (page.ok()) {
-        for (ListedKey& listed : page->keys) {
-          listed.key.erase(0, kDatabasePrefixBytes);
-        }
-      }
-      done(std::move(page));
-    });
+    store_.ListKeys(
+        stored, [done = std::move(done)](absl::StatusOr<KeyPage> page) mutable {
+          if (page.ok()) {
+            for (ListedKey& listed : page->keys) {
+              listed.key.erase(0, kDatabasePrefixBytes);
+            }
+          }
+          done(std::move(page));
+        });
   }
 
  private:

@@ -60,7 +60,7 @@ class ShuffledStore final : public TestStore {
                         });
         });
   }
-  void ListKeys(const ListOptions& options, Client::ListDone done) override {
+  void ListKeys(const ListOptions& options, ListDone done) override {
     Add(std::move(done), [this, options](auto answer) {
       memory.ListKeys(options, std::move(answer));
     });

@@ -301,6 +301,17 @@ class GatewayTest(TestCase):
             return gone""", 0), 9000)
         self.assertEqual(client.keys(), [b"other"])
 
+    def test_scan_tells_types_apart(self):
+        self.serving_cluster(shards=2).start_gateway(FIRST, *PATIENT)
+        client = self.client(FIRST)
+        for name, value in ("short", "h"), ("long", "s" * 20_000):
+            client.set(f"string:{name}", value)
+            client.hset(f"hash:{name}", "field", value)
+            client.sadd(f"set:{name}", value)
+        for kind in "string", "hash", "set":
+            self.assertEqual(sorted(client.scan_iter(_type=kind)),
+                             [f"{kind}:{name}".encode() for name in ("long", "short")])
+
     def test_deleted_keys_are_no_used_memory(self):
         self.serving_cluster().start_gateway(FIRST, *PATIENT)
         client = self.client(FIRST)
