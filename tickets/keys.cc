@@ -1,8 +1,7 @@
 #include "tickets/keys.h"
 
-#include <openssl/crypto.h>
-#include <openssl/evp.h>
-#include <openssl/hmac.h>
+#include <gnutls/crypto.h>
+#include <gnutls/gnutls.h>
 
 #include <algorithm>
 #include <cstring>
@@ -22,16 +21,17 @@ Secret Code(const Secret& secret, CodeFor purpose,
     length += part.size();
   }
   Secret code;
-  unsigned int code_bytes = 0;
-  WHALE_CHECK(HMAC(EVP_sha256(), secret.data(), secret.size(), text.data(),
-                   length, code.data(), &code_bytes) != nullptr &&
-              code_bytes == code.size());
+  static_assert(sizeof(code) == 32);  // of SHA-256
+  // OpenSSL would first load all its algorithms, and so delay a client's first
+  // call by milliseconds.
+  WHALE_CHECK(gnutls_hmac_fast(GNUTLS_MAC_SHA256, secret.data(), secret.size(),
+                               text.data(), length, code.data()) == 0);
   return code;
 }
 
 bool SameCode(std::span<const uint8_t> a, std::span<const uint8_t> b) {
   return a.size() == b.size() &&
-         CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
+         gnutls_memcmp(a.data(), b.data(), a.size()) == 0;
 }
 
 Key MakeKey(const Secret& seed, uint32_t number) {

@@ -3,6 +3,7 @@
 #include <cstring>
 #include <string>
 
+#include "absl/strings/escaping.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
@@ -160,6 +161,15 @@ TEST_F(TicketTest, ClientIsNoServerAndAServerIsOnlyItself) {
     Prove(PassFor(wire::Role::kWriter, holder), &hello);
     EXPECT_THAT(Refusal(hello), HasSubstr("another role"));
   }
+}
+
+// Other releases must compute the same. The value is that of Python's hmac.
+TEST_F(TicketTest, CodeIsTheHmacOfPurposeAndParts) {
+  const Secret code = Code(
+      Seed(7), CodeFor::kHello,
+      {std::as_bytes(std::span("a", 1)), std::as_bytes(std::span("bc", 2))});
+  EXPECT_EQ(absl::BytesToHexString(std::string(code.begin(), code.end())),
+            "f55d2d61b3c68d21c46a12cbd48ca029c82d8656430decd1c8976435c5dde5c7");
 }
 
 TEST_F(TicketTest, SecretsDifferByClientRoleAndKey) {
