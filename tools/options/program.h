@@ -8,7 +8,9 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -43,26 +45,38 @@ class Program {
   Program();
   ~Program();
 
+  // `add` adds commands that begin with `word`. Main calls it only if it needs
+  // them, because the flags of all commands take milliseconds to define.
+  void Offer(std::string_view word, void (*add)(Program&));
+
   // `words`: "get", "bench ycsb". The reference stays valid.
   Command& Add(const std::string& words, const std::string& summary,
                const std::string& details = "");
 
   // Says what the commands that begin with `words` have in common.
   void Group(const std::string& words, const std::string& summary);
-  // `whale --help` lists the commands that are added next under this heading.
+  // `whale --help` lists the commands that are offered next under this heading.
   void BeginTopic(const std::string& heading) { topic_ = heading; }
 
   // Returns the exit code: kExitError also if output could not be written.
   int Main(int argc, const char* const* argv, const Environment& environment);
 
  private:
+  struct Offered {
+    std::string word;
+    std::string topic;
+    void (*add)(Program&);  // null once it was called
+  };
+
+  // Adds the offered commands that begin with `word`, or all without one.
+  void AddOffered(std::optional<std::string_view> word = std::nullopt);
   // The app of a command, or of a group of them such as "bench"; made when
   // there is none yet.
   CLI::App* AppOf(const std::string& words);
-  absl::Status Resolve(Command& command, const Environment& environment) const;
+  absl::Status Resolve(Command& command, const Environment& environment);
   // Warns of each variable that no command reads, and that is nearly one of
   // `command`. Scripts have variables of their own, so others get no warning.
-  void WarnOfMisspelledVariables(const Command& command) const;
+  void WarnOfMisspelledVariables(const Command& command);
   // Options::command_line of the command that the arguments begin with.
   std::vector<std::string>* CommandLineOf(int argc, const char* const* argv);
   // kParsed, or the exit code after help, version or an error.
@@ -80,6 +94,7 @@ class Program {
   std::unique_ptr<CLI::App> app_;
   std::map<std::string, CLI::App*> apps_;  // by words; owned by app_
   std::deque<Command> commands_;
+  std::vector<Offered> offered_;
   std::string topic_ = "Subcommands";
 };
 
