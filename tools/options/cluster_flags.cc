@@ -7,6 +7,9 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "client/base/operator_mode.h"
+#include "client/sdk/grpc_use.h"
+#include "client/sdk/sdk_connect.h"
 #include "common/status_macros.h"
 #include "control/rpc/unanswered.h"
 #include "tools/options/choice.h"
@@ -39,6 +42,22 @@ absl::Status SetConsistency(std::string_view text, Consistency* consistency) {
                      "\" is none of linearizable, session and stale"));
   }
   return absl::OkStatus();
+}
+
+// Keeps gRPC running until a short command exits. It sleeps for milliseconds
+// when its last channel closes, and would start again for the next client. With
+// TLS, the next client can also use the same connection.
+void KeepGrpcRunning(const std::vector<std::string>& addresses,
+                     const control::ClientSecurity& security) {
+  struct Kept {
+    client::GrpcUse grpc;
+    control::ClusterClient coordinators;  // is never called
+  };
+  if (!client::is_operator_process) return;
+  // Volatile, so that a leak checker finds the pointer.
+  [[maybe_unused]] static const Kept* volatile const kept = new Kept{
+      .coordinators = control::ClusterClient(
+          addresses, security, control::ClusterClient::Tries::kOneRound)};
 }
 
 }  // namespace
@@ -94,6 +113,7 @@ absl::StatusOr<std::unique_ptr<Client>> ConnectTo(const ClusterFlags& flags,
   options.buffer_bytes = std::max(options.buffer_bytes, min_buffer_bytes);
   auto client = Client::Connect(options);
   if (!client.ok()) return WithCure(client.status());
+  KeepGrpcRunning(options.coordinators, client::SecurityOf(options));
   return client;
 }
 
