@@ -53,9 +53,14 @@ inline bool MGetReads::Hold(Slot& slot, size_t bytes) {
 
 inline void MGetReads::Arrive() {
   --in_flight_;
-  if (asked_ < slots_.size() && !has_stopped()) {
-    call_.OnProgress();
-    Ask();
+  if (asked_ < slots_.size()) {
+    // The fallback reads all keys again, so further ones would be in vain.
+    is_deferred_ |=
+        fallback_ != nullptr && common_.version >= common_.watermark;
+    if (!has_stopped()) {
+      call_.OnProgress();
+      Ask();
+    }
   }
   if (in_flight_ == 0) Finish();
 }
@@ -78,7 +83,9 @@ void MGetReads::OnValue(uint32_t index, const client::ValueView& found) {
   if (found.typed) return Arrive();
   value_bytes_ += found.value.size();
   if (value_bytes_ > kMaxMGetBytes) {
-    error_.Update(absl::InvalidArgumentError(kMGetTooLong));
+    is_deferred_ = true;  // a fallback has its own limits and errors
+    if (fallback_ == nullptr)
+      error_.Update(absl::InvalidArgumentError(kMGetTooLong));
   }
   if (!Hold(slot, found.value.size())) return Arrive();
   slot.is_long = found.value.size() > kMaxShortValueBytes;

@@ -19,9 +19,10 @@ void Dispatch(Call& call) {
       return command.across(call);
     }
     // Reads that leave together are mostly of one moment, and a draft costs
-    // several times as much.
-    if (command.across == &MGetReads::Read && call.size() <= kMaxKeysInFlight &&
-        call.owner().keyspace().placement().shards == 1) {
+    // several times as much. Only a draft refuses too many keys.
+    if (command.across == &MGetReads::Read &&
+        call.owner().keyspace().placement().shards == 1 &&
+        call.size() <= call.owner().keyspace().cluster().max_batch_entries()) {
       return MGetReads::ReadAtomically(call, &RunAtomically);
     }
     if (call.state().key_hashes.size() > 1 &&

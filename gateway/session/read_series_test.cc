@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "common/prng.h"
 #include "gateway/protocol/command.h"
 #include "gateway/session/client_info.h"
@@ -99,6 +100,51 @@ TEST_F(ReadSeriesTest, MGetReadsOnceUnlessItsValuesAreOfSeveralMoments) {
   facts_.refuses_cross_group = true;
   EXPECT_THAT(mget_around([this] { store_.groups = {.shards = 2}; }),
               testing::StartsWith("-CROSSSLOT"));
+}
+
+TEST_F(ReadSeriesTest, LongMGetIsOfOneMomentAndStopsReadingInVain) {
+  constexpr int kKeys = 4 * kMaxKeysInFlight;
+  std::vector<std::string> mget = {"mget"};
+  for (int i = 0; i < kKeys; ++i) mget.push_back(absl::StrCat("k", i));
+  const auto set_all = [&](const std::string& value) {
+    std::string reply = absl::StrCat("*", kKeys, "\r\n");
+    for (int i = 1; i <= kKeys; ++i) {
+      Change(mget[i], value);
+      absl::StrAppend(&reply, "$1\r\n", value, "\r\n");
+    }
+    return reply;
+  };
+  // With a write of another key in between, a draft would need a batch.
+  std::string expected = set_all("1");
+  Send(Encode(mget));
+  EXPECT_EQ(store_.in_flight(), kMaxKeysInFlight);
+  ASSERT_TRUE(store_.RunFirst());
+  Change("other", "1");
+  EXPECT_EQ(Receive(), expected);
+  EXPECT_EQ(store_.gets + store_.batches, kKeys);
+
+  for (const int read : {1, kKeys - 1}) {
+    store_.gets = 0;
+    Send(Encode(mget));
+    for (int i = 0; i < read; ++i) ASSERT_TRUE(store_.RunFirst());
+    expected = set_all(read == 1 ? "2" : "3");
+    EXPECT_EQ(Receive(), expected);
+    EXPECT_LE(store_.gets, kKeys + read + int{kMaxKeysInFlight});
+  }
+}
+
+TEST_F(ReadSeriesTest, LongMGetHasTheLimitsOfADraft) {
+  facts_.refuses_cross_group = true;
+  std::vector<std::string> mget = {"mget"};
+  for (int i = 0; i < 2000; ++i) {
+    mget.push_back(absl::StrCat("k", i));
+    Change(mget.back(), std::string(40'000, 'v'));
+  }
+  EXPECT_THAT(Do(mget), testing::StartsWith("-CROSSSLOT this is too large"));
+  mget.resize(500);
+  EXPECT_THAT(Do(mget), testing::StartsWith("*499\r\n"));
+  store_.max_entries = 400;
+  EXPECT_THAT(Do(mget), testing::StartsWith("-CROSSSLOT this is too large"));
 }
 
 TEST_F(ReadSeriesTest, PrimaryStillSelectsFromLargeHashes) {
