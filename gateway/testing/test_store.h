@@ -60,7 +60,8 @@ class TestStore : public ClusterStore {
                     Client::ObserveDone done) override {
     Observe(key, [max_bytes, done = std::move(done)](
                      absl::StatusOr<Observation> read) mutable {
-      if (read.ok() && read->found && read->found->value.size() > max_bytes) {
+      if (max_bytes != kAnyLength && read.ok() && read->found &&
+          read->found->value.size() > max_bytes) {
         return done(TooLong(read->unchanged.key));
       }
       done(std::move(read));
