@@ -103,7 +103,7 @@ absl::Status CheckKeysOfBatch(std::string_view batch,
             : "use a cluster that was created with --shards 1, or with "
               "--key-tags and a common {tag} in the keys"));
   }
-  std::sort(written.begin(), written.end());
+  if (!std::ranges::is_sorted(written)) std::ranges::sort(written);
   const auto twice = std::adjacent_find(written.begin(), written.end());
   if (twice == written.end()) return absl::OkStatus();
   return absl::InvalidArgumentError(

@@ -1,12 +1,22 @@
 #include "gateway/draft/draft_keys.h"
 
 #include <algorithm>
+#include <functional>
+#include <span>
+#include <tuple>
 
 #include "common/any_version.h"
 #include "common/check.h"
 
 namespace whale::gateway {
 namespace {
+
+// The keys of a plan are in order already.
+template <typename Range, typename KeyOf>
+void SortByKey(Range&& range, KeyOf key_of) {
+  if (!std::ranges::is_sorted(range, std::less(), key_of))
+    std::ranges::sort(range, std::less(), key_of);
+}
 
 // Returns nullopt if the key stays as it is. REQUIRES: the slot is changed.
 std::optional<Mutation> MutationOf(const std::string& key,
@@ -38,9 +48,29 @@ const Entry& DraftKeys::Slot::entry() const {
   return guess != nullptr && guess->read ? *guess->read : *kAbsent;
 }
 
+const DraftKeys::KeySlot* DraftKeys::Find(const std::string& key) const {
+  const auto found = index_.find(key);
+  return found == index_.end() ? nullptr : found->second;
+}
+
+DraftKeys::KeySlot& DraftKeys::FindOrAdd(const std::string& key) {
+  // It would otherwise grow five times for a short pipeline.
+  if (index_.capacity() == 0) index_.reserve(16);
+  const auto add = [&](const auto& construct) {
+    KeySlot& added = slots_.emplace_back(std::piecewise_construct,
+                                         std::tie(key), std::tuple());
+    construct(added.first, &added);
+  };
+  return *index_.lazy_emplace(key, add)->second;
+}
+
+void DraftKeys::DropValues() {
+  index_ = {};
+  slots_.clear();
+}
+
 void DraftKeys::Want(const std::string& key, KeyUse use) {
-  // A plan's keys come in order.
-  WantSlot(key, use, &slots_.try_emplace(slots_.end(), key)->second);
+  WantSlot(key, use, &FindOrAdd(key).second);
 }
 
 void DraftKeys::WantSlot(const std::string& key, KeyUse use, Slot* slot) {
@@ -73,7 +103,7 @@ void DraftKeys::DropRead(Slot* slot) {
 }
 
 void DraftKeys::Add(const std::string& key, KeyState&& state) {
-  Slot& slot = slots_[key];
+  Slot& slot = FindOrAdd(key).second;
   slot.absent_since = state.absent_since();
   slot.watermark = state.watermark;
   slot.read = std::move(state.entry);
@@ -83,7 +113,7 @@ void DraftKeys::Add(const std::string& key, KeyState&& state) {
 }
 
 void DraftKeys::ReadAgain(const std::string& key) {
-  Slot& slot = slots_.at(key);
+  Slot& slot = FindOrAdd(key).second;
   DropRead(&slot);
   slot = {};
   WantSlot(key, KeyUse::kValue, &slot);
@@ -118,7 +148,10 @@ size_t DraftKeys::DecodedBytes() const {
 }
 
 void DraftKeys::BeginRun() {
-  std::erase_if(slots_, [](const auto& slot) { return !slot.second.read; });
+  std::erase_if(slots_, [this](const KeySlot& slot) {
+    if (!slot.second.read) index_.erase(slot.first);
+    return !slot.second.read;
+  });
   for (auto& [key, slot] : slots_) {
     slot = {std::move(slot.read), slot.absent_since, slot.watermark};
   }
@@ -127,8 +160,9 @@ void DraftKeys::BeginRun() {
   watchers_.clear();
 }
 
-DraftKeys::Slot& DraftKeys::Use(const std::string& key, KeyUse use) {
-  Slot& slot = slots_[key];
+DraftKeys::KeySlot& DraftKeys::Use(const std::string& key, KeyUse use) {
+  KeySlot& used = FindOrAdd(key);
+  Slot& slot = used.second;
   const bool is_new = slot.use == KeyUse::kNothing && !slot.is_replaced;
   if (is_new) ++used_;
   if (use == KeyUse::kNothing) {
@@ -138,15 +172,15 @@ DraftKeys::Slot& DraftKeys::Use(const std::string& key, KeyUse use) {
     WantSlot(key, use, &slot);
     slot.use = std::max(slot.use, use);
   }
-  return slot;
+  return used;
 }
 
 bool DraftKeys::Expect(const Condition& watched, Step* step) {
-  const Slot& slot = slots_[watched.key];
+  const Slot& slot = FindOrAdd(watched.key).second;
   if (slot.is_changed()) return false;
   if (slot.read) {
     // The read may be older than the WATCH, so the batch checks it in any case.
-    const Entry& read = Use(watched.key, KeyUse::kHead).entry();
+    const Entry& read = Use(watched.key, KeyUse::kHead).second.entry();
     if (read.version() != watched.version) return false;
     // Only a batch notices that an absent key came and went.
     if (read.exists()) return true;
@@ -162,7 +196,7 @@ bool DraftKeys::NeedsTombstone() const {
 }
 
 Batch DraftKeys::ToBatch(bool writes, bool as_written) const {
-  std::vector<const std::pair<const std::string, Slot>*> changed;
+  std::vector<const KeySlot*> changed;
   changed.reserve(slots_.size());
   for (const auto& entry : slots_) {
     if (writes && entry.second.is_changed()) changed.push_back(&entry);
@@ -171,6 +205,8 @@ Batch DraftKeys::ToBatch(bool writes, bool as_written) const {
     std::ranges::sort(changed, {}, [](const auto* entry) {
       return entry->second.last_write;
     });
+  } else {
+    SortByKey(changed, &KeySlot::first);
   }
   Batch batch{.conditions = watched_};
   batch.mutations.reserve(changed.size());
@@ -179,6 +215,8 @@ Batch DraftKeys::ToBatch(bool writes, bool as_written) const {
     if (mutation) batch.Add(*mutation);
   }
   AddChecksOfReads(&batch);
+  SortByKey(std::span(batch.conditions).subspan(watched_.size()),
+            &Condition::key);
   return batch;
 }
 

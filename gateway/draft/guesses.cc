@@ -14,7 +14,7 @@ constexpr int kVoidRunsBeforeGuesses = 2;
 constexpr size_t kMaxExamples = 8;
 // A loop that ends at an absent key would never end with guesses. So a run may
 // become only so many times as long as it was at its first guess, plus so many
-// uses of keys.
+// uses of keys, plus one for each argument.
 constexpr size_t kMaxRunGrowth = 3;
 constexpr size_t kMinGuessedUses = 128;
 
@@ -28,7 +28,8 @@ size_t CommonEndBytes(std::string_view a, std::string_view b) {
 
 }  // namespace
 
-void Guesses::BeginRun() {
+void Guesses::BeginRun(size_t arguments) {
+  arguments_ = arguments;
   examples_.clear();
   uses_ = max_uses_ = 0;
 }
@@ -49,17 +50,18 @@ void Guesses::CountTime(absl::Duration time, absl::Duration limit) {
   has_given_up_ = true;
 }
 
-bool Guesses::OnUse(const std::string& key, KeyUse use, DraftKeys::Slot* slot) {
+bool Guesses::OnUse(DraftKeys::KeySlot* used, KeyUse use) {
   WHALE_DCHECK(is_on_);
+  DraftKeys::Slot* const slot = &used->second;
   if (++uses_ > max_uses_ && max_uses_ != 0) return false;
   if (slot->read) {
-    if (slot->read->exists()) Remember(key, slot);
+    if (slot->read->exists()) Remember(used);
   } else if (!slot->written && slot->guess == nullptr) {
     WHALE_DCHECK(slot->use != KeyUse::kNothing);  // so the key is wanted
-    slot->guess = MostAlike(key, use);
+    slot->guess = MostAlike(used->first, use);
     if (slot->guess != nullptr && max_uses_ == 0) {
       has_guessed_ = true;
-      max_uses_ = kMaxRunGrowth * uses_ + kMinGuessedUses;
+      max_uses_ = kMaxRunGrowth * uses_ + kMinGuessedUses + arguments_;
     }
   }
   return true;
@@ -72,29 +74,23 @@ bool Guesses::GiveUp() {
   return true;
 }
 
-void Guesses::Remember(const std::string& key, const DraftKeys::Slot* slot) {
-  auto place = std::ranges::find(examples_, slot, &Example::slot);
-  if (place == examples_.end()) {
-    if (examples_.size() < kMaxExamples)
-      return examples_.push_back({key, slot});
-    place = examples_.begin();
-    place->key = key;
-    place->slot = slot;
-  }
-  std::rotate(place, place + 1, examples_.end());
+void Guesses::Remember(const DraftKeys::KeySlot* used) {
+  std::erase(examples_, used);
+  if (examples_.size() == kMaxExamples) examples_.erase(examples_.begin());
+  examples_.push_back(used);
 }
 
 const DraftKeys::Slot* Guesses::MostAlike(std::string_view key,
                                           KeyUse use) const {
   const DraftKeys::Slot* best = nullptr;
   size_t best_bytes = 0;
-  for (const auto& [name, slot] : examples_) {
+  for (const DraftKeys::KeySlot* const example : examples_) {
+    const auto& [name, slot] = *example;
     // The run may have dropped a head since, because it needs the value.
-    if (!slot->read || (use == KeyUse::kValue && slot->read->is_head()))
-      continue;
+    if (!slot.read || (use == KeyUse::kValue && slot.read->is_head())) continue;
     const size_t bytes = CommonEndBytes(key, name);
     if (bytes < best_bytes) continue;
-    best = slot;
+    best = &slot;
     best_bytes = bytes;
   }
   return best;

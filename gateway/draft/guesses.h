@@ -17,7 +17,6 @@
 #define WHALE_GATEWAY_DRAFT_GUESSES_H_
 
 #include <cstddef>
-#include <string>
 #include <string_view>
 #include <vector>
 
@@ -36,7 +35,11 @@ inline constexpr std::string_view kTooManyRuns =
 
 class Guesses {
  public:
-  void BeginRun();
+  // `arguments`: how many the command has. A loop over them ends by itself.
+  void BeginRun(size_t arguments);
+  // The last run was void and has ended with an error, probably at a key that
+  // looked absent. The next one would do so, too.
+  void OnStumble() { is_on_ |= void_runs_ <= 1 && !has_given_up_; }
   // The run has wanted so many keys, besides those that were read.
   void OnVoidRun(size_t read_keys, size_t wanted_keys);
   int void_runs() const { return void_runs_; }
@@ -49,19 +52,14 @@ class Guesses {
   void CountTime(absl::Duration time, absl::Duration limit);
   // Gives the slot a guess if it needs one. Returns false if the run has
   // guessed for long enough, and must stop. REQUIRES: is_on().
-  bool OnUse(const std::string& key, KeyUse use, DraftKeys::Slot* slot);
+  bool OnUse(DraftKeys::KeySlot* used, KeyUse use);
 
   // Returns false if no key was guessed. Otherwise the caller starts again, and
   // no later run guesses.
   bool GiveUp();
 
  private:
-  struct Example {
-    std::string key;
-    const DraftKeys::Slot* slot;
-  };
-
-  void Remember(const std::string& key, const DraftKeys::Slot* slot);
+  void Remember(const DraftKeys::KeySlot* used);
   // Returns null if no example suits.
   const DraftKeys::Slot* MostAlike(std::string_view key, KeyUse use) const;
 
@@ -72,7 +70,9 @@ class Guesses {
   bool has_guessed_ = false;
   bool has_given_up_ = false;
   // Of the present run.
-  std::vector<Example> examples_;  // existing keys, the latest last
+  // Existing keys, the latest last.
+  std::vector<const DraftKeys::KeySlot*> examples_;
+  size_t arguments_ = 0;
   size_t uses_ = 0;
   size_t max_uses_ = 0;  // 0: it has not guessed yet
 };

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "gateway/testing/session_fixture.h"
@@ -22,8 +23,10 @@ class GuessesTest : public SessionTest {
     store_.values[key] = {value, ++store_.last_version};
   }
   // The store replies to all waiting requests in one round trip.
-  std::string Eval(const std::string& script) {
-    Send(Encode({"eval", script, "0"}));
+  std::string Eval(const std::string& script,
+                   std::vector<std::string> words = {}) {
+    words.insert(words.begin(), {"eval", script, "0"});
+    Send(Encode(words));
     for (round_trips_ = 0; store_.in_flight() > 0; ++round_trips_) {
       for (size_t left = store_.in_flight(); left > 0; --left)
         store_.RunFirst();
@@ -43,6 +46,20 @@ TEST_F(GuessesTest, SumTakesFewRoundTripsAndReadsEachKeyOnce) {
   EXPECT_EQ(store_.values.at("sum").value, "2001000");
   EXPECT_LT(round_trips_, 20);
   EXPECT_EQ(store_.gets, 2000);
+}
+
+TEST_F(GuessesTest, LoopOverArgumentsFindsAllKeysInItsSecondRun) {
+  std::vector<std::string> ids;
+  for (int i = 1; i <= 250; ++i) {
+    ids.push_back(absl::StrCat(i));
+    Set(absl::StrCat("k", i), ids.back());
+  }
+  EXPECT_EQ(Eval("local sum = 0 for _, id in ipairs(ARGV) do "
+                 "sum = sum + redis.call('get', 'k' .. id) end return sum",
+                 ids),
+            ":31375\r\n");
+  EXPECT_EQ(round_trips_, 2);
+  EXPECT_EQ(store_.gets, 250);
 }
 
 TEST_F(GuessesTest, LoopMayUseKeysOfSeveralKinds) {

@@ -6,7 +6,8 @@ namespace whale::gateway {
 
 void KeyPlan::Add(std::string key, KeyUse use) {
   is_one_group &= keys.empty() || placement.SameGroup(keys.begin()->first, key);
-  KeyUse& planned = keys.try_emplace(std::move(key), use).first->second;
+  // The hint saves the search if a client names its keys in order.
+  KeyUse& planned = keys.try_emplace(keys.end(), std::move(key), use)->second;
   if (planned != KeyUse::kNothing) planned = std::max(planned, use);
 }
 
