@@ -115,7 +115,7 @@ void StartManyWrites(whale_client* client,
                     .Later([client, entry, writes, finish = std::move(finish)](
                                const client::OperationResult&) mutable {
                       client->bulk_writes.erase(entry);
-                      finish(std::move(writes));
+                      finish(writes);
                     }));
 }
 

@@ -76,6 +76,7 @@ class ObservationSink final : public ReadSink {
 
 Observations ObserveMany(Client* client, std::span<const std::string_view> keys,
                          const ReadOptions& options) {
+  WHALE_CHECK(client != nullptr);
   ObservationSink sink;
   ClientInternals::ImplOf(*client).Await(
       [&](Done done) { sink.Start(client, keys, options, std::move(done)); });
@@ -85,6 +86,7 @@ Observations ObserveMany(Client* client, std::span<const std::string_view> keys,
 void ObserveManyAsync(Client* client, std::span<const std::string_view> keys,
                       const ReadOptions& options,
                       absl::AnyInvocable<void(Observations)> done) {
+  WHALE_CHECK(client != nullptr);
   auto owned = std::make_unique<ObservationSink>();
   ObservationSink* const sink = owned.get();
   sink->Start(
