@@ -91,7 +91,8 @@ class ProgramsTest(TestCase):
                                       "--socket", self.directory / name)
 
         def says(name, text):
-            wait_for(f"{name}: {text}", lambda: text in self.cluster.log(name))
+            self.cluster.children.wait_for(
+                f"{name}: {text}", lambda: text in self.cluster.log(name), [name])
 
         first = standby("first")
         says("first", "waiting for the cluster")
