@@ -1,5 +1,6 @@
 // Real servers whose coordinator has the wrong store, or whose pools are lost.
 
+#include <map>
 #include <optional>
 #include <string>
 
@@ -192,6 +193,43 @@ TEST_F(StoreTest, UnreachablePrimaryCommitsNothingInAShardThatWasDeclaredLost) {
   client_ = cluster_->AddClient();
   ExpectEverywhere("key", "absent");
   EXPECT_EQ(cluster_->Failure(), "");
+}
+
+// The second process runs on a snapshot from an earlier epoch. The coordinator
+// names it to the backups only once it has ended the present one.
+TEST_F(StoreTest, PrimaryCommitsNothingAfterTheSealIfAnotherProcessHasItsId) {
+  FormOneShard();
+  std::map<uint32_t, proto::ServerReport> reports;
+  cluster_->set_report_filter([&reports](proto::ServerReport* report) {
+    reports[report->server_id()] = *report;
+  });
+  Run(kSecond);
+  proto::ServerReport clone = reports.at(1);
+  Restart(2, /*without_pool=*/false);
+  Run(kSecond);
+  AwaitWhole();
+  ASSERT_EQ(cluster_->coordinator().map()->shards(0).members(0), 1u);
+  ASSERT_TRUE(Put("key", "new").ok());
+  for (const uint32_t node : {1u, client_->node()}) {
+    cluster_->network().CutLink(node, kCoordinatorNode);
+    cluster_->network().CutLink(kCoordinatorNode, node);
+  }
+  Run(10 * kMillisecond);
+  ASSERT_TRUE(Put("key", "still served").ok());
+
+  cluster_->coordinator().OnServerGone(ServerId(1),
+                                       Incarnation(clone.incarnation()));
+  clone.set_incarnation(clone.incarnation() + 1000);
+  clone.mutable_shards(0)->set_phase(proto::SHARD_RECOVERED);
+  clone.mutable_shards(0)->clear_has_adopted();
+  clone.mutable_shards(0)->clear_adopted_epoch();
+  cluster_->coordinator().OnReport(clone);
+  Run(100 * kMillisecond);
+  for (const uint32_t backup : {2, 3}) {
+    ASSERT_EQ(reports.at(backup).shards(0).phase(), proto::SHARD_SEALED);
+  }
+  EXPECT_FALSE(Put("key", "too late").ok());
+  cluster_->set_report_filter(nullptr);
 }
 
 }  // namespace

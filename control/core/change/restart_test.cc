@@ -131,6 +131,24 @@ TEST(Stop, RestartedProcessNeedsNoRevocation) {
   EXPECT_THAT(cluster.directive(1, 0).members(), ElementsAre(1, 2, 3));
 }
 
+TEST(Stop, NewProcessDoesNotSpeakForTheOneThatServed) {
+  FakeCluster cluster(WithShards(1));
+  cluster.Form();
+  cluster.server(2).deaf = true;  // so that server 1 stops first
+  cluster.LosePool(1);
+  for (int i = 0; i < 100 && cluster.stored_shard(0).reserved_epoch() == 0; ++i)
+    cluster.Rounds(1);
+  cluster.Settle();
+  ASSERT_EQ(cluster.server(1).shard(0).phase(), proto::SHARD_STOPPED);
+  ASSERT_EQ(cluster.directive(3, 0).step(), proto::STEP_STOP);
+  cluster.server(2).deaf = false;
+  cluster.Say(2);
+  while (cluster.directive(3, 0).step() != proto::STEP_SEAL) {
+    ASSERT_TRUE(cluster.Step());
+  }
+  EXPECT_THAT(cluster.directive(3, 0).revoke(), ElementsAre(1));
+}
+
 TEST(History, KeepsOnlyEpochsThatMembersMustTellApart) {
   FakeCluster cluster(WithShards(1));
   cluster.Form();
