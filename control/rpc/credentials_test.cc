@@ -9,7 +9,7 @@
 namespace whale::control::credentials_test {
 namespace {
 
-// OpenSSL is used before the first channel, as in a server that signs tickets.
+// OpenSSL is used before the first channel, as when certificates are checked.
 [[noreturn]] void ExitAndAbortIfOpenSslCleansUp() {
   const bool ready =
       OPENSSL_init_crypto(OPENSSL_INIT_ADD_ALL_DIGESTS, nullptr) == 1 &&
