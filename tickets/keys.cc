@@ -22,6 +22,8 @@ Secret Code(const Secret& secret, CodeFor purpose,
   }
   Secret code;
   static_assert(sizeof(code) == 32);  // of SHA-256
+  // A program or its environment can keep GnuTLS from starting by itself.
+  [[maybe_unused]] static const int once = gnutls_global_init();
   // OpenSSL would first load all its algorithms, and so delay a client's first
   // call by milliseconds.
   WHALE_CHECK(gnutls_hmac_fast(GNUTLS_MAC_SHA256, secret.data(), secret.size(),
