@@ -133,6 +133,15 @@ TEST_F(ReadSeriesTest, LongMGetIsOfOneMomentAndStopsReadingInVain) {
   }
 }
 
+TEST_F(ReadSeriesTest, HotKeyIsReadLastAlsoBesideALongValue) {
+  store_.max_shared_bytes = 100;
+  Change("long", std::string(101, 'v'));
+  Send("mget hot long a b c d e f g h\r\n");
+  for (int i = 0; i < 500 && store_.RunFirst(); ++i) Change("hot", "1");
+  EXPECT_EQ(store_.in_flight(), 0u);
+  EXPECT_THAT(Receive(), testing::StartsWith("*10\r\n$1\r\n1\r\n$101\r\n"));
+}
+
 TEST_F(ReadSeriesTest, LongMGetHasTheLimitsOfADraft) {
   facts_.refuses_cross_group = true;
   std::vector<std::string> mget = {"mget"};

@@ -58,17 +58,22 @@ class TestStore : public ClusterStore {
   }
   void ObserveShort(std::string key, size_t max_bytes,
                     Client::ObserveDone done) override {
-    Observe(key, [max_bytes, done = std::move(done)](
+    Observe(key, [this, max_bytes, done = std::move(done)](
                      absl::StatusOr<Observation> read) mutable {
       if (max_bytes != kAnyLength && read.ok() && read->found &&
           read->found->value.size() > max_bytes) {
         return done(TooLong(read->unchanged.key));
+      }
+      if (read.ok() && read->found &&
+          read->found->value.size() > max_shared_bytes) {
+        return Observe(read->unchanged.key, std::move(done));
       }
       done(std::move(read));
     });
   }
 
   int heads = 0;
+  size_t max_shared_bytes = SIZE_MAX;  // a longer value takes a second read
 };
 
 }  // namespace whale::gateway
