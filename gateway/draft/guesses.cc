@@ -10,6 +10,8 @@ namespace {
 
 // Most scripts have all their keys after so many void runs.
 constexpr int kVoidRunsBeforeGuesses = 2;
+// If earlier guesses find fewer keys, the script is probably in no loop.
+constexpr size_t kMinKeysOfLoop = 8;
 // One pass of a loop may use several keys with different kinds of values.
 constexpr size_t kMaxExamples = 8;
 // A loop that ends at an absent key would never end with guesses. So a run may
@@ -37,6 +39,8 @@ void Guesses::BeginRun(size_t arguments) {
 // Some scripts get further with absent keys, and others with guesses.
 void Guesses::OnVoidRun(size_t read_keys, size_t wanted_keys) {
   const bool has_found_few = 2 * wanted_keys < read_keys;
+  if (void_runs_ < kVoidRunsBeforeGuesses && wanted_keys < kMinKeysOfLoop)
+    is_on_ = false;
   if (++void_runs_ < std::max(kVoidRunsBeforeGuesses, next_try_)) return;
   // In a chain of keys, guesses find nothing and only make the runs longer.
   if (is_on_ && wanted_keys == 1) next_try_ = void_runs_ + void_runs_ / 8;

@@ -62,6 +62,17 @@ TEST_F(GuessesTest, LoopOverArgumentsFindsAllKeysInItsSecondRun) {
   EXPECT_EQ(store_.gets, 250);
 }
 
+TEST_F(GuessesTest, KeysOfAnotherTypeDoNotTakeARoundTripEach) {
+  Set("limit", "5");
+  const std::string script =
+      "local n = redis.call('get', 'limit') + 0 for i = 1, 20 do "
+      "n = n + redis.call('hlen', 'h' .. i) end return n";
+  EXPECT_EQ(Eval(script), ":5\r\n");
+  EXPECT_EQ(round_trips_, 2);
+  EXPECT_EQ(Eval(script, std::vector<std::string>(20, "x")), ":5\r\n");
+  EXPECT_EQ(round_trips_, 3);
+}
+
 TEST_F(GuessesTest, LoopMayUseKeysOfSeveralKinds) {
   for (int i = 1; i <= 300; ++i) {
     Set(absl::StrCat("user:", i, ":json"), R"({"a":{"b":1}})");
