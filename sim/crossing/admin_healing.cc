@@ -24,6 +24,14 @@ bool Serves(ServerNode& server, const proto::ShardEntry& shard) {
          report.durable() >= report.history().rbegin()->start();
 }
 
+// Returns true if the server's present process has been a member of the shard.
+bool HasAdopted(ServerNode& server, uint32_t shard) {
+  if (!server.running()) return false;
+  const auto& reports = server.server()->last_report().shards();
+  const auto index = static_cast<int>(shard);
+  return index < reports.size() && reports.at(index).has_adopted();
+}
+
 }  // namespace
 
 bool Admin::HasAllReplicas() const {
@@ -90,9 +98,11 @@ void Admin::DeclareLost(const std::vector<uint32_t>& ids) {
   declared_.clear();
   const auto is_handled = [&](const proto::StoredShard& shard) {
     const ShardCounts counts = CountsOf(*stored());
+    // A plan may move an intact shard into the new pools meanwhile.
     const bool is_lost = std::all_of(
         shard.members().begin(), shard.members().end(), [&](uint32_t id) {
-          return std::count(ids.begin(), ids.end(), id) > 0;
+          return std::count(ids.begin(), ids.end(), id) > 0 &&
+                 !HasAdopted(stage_->server(id), shard.shard());
         });
     // The child of a split begins its copy again by itself.
     if (!is_lost || shard.shard() >= counts.kept ||
