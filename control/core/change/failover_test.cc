@@ -181,6 +181,23 @@ TEST(Failover, LearnerThatWillBeOverfullIsNotTakenIn) {
   EXPECT_THAT(cluster.stored_shard(0).members(), ElementsAre(2, 3, 1));
 }
 
+TEST(Failover, LearnerWithoutSlotsForDataIsNotTakenIn) {
+  FakeCluster cluster(WithShards(1));
+  cluster.Form();
+  cluster.lost_reports = {1};
+  cluster.Rounds(10);
+  cluster.lost_reports.clear();
+  cluster.server(2).shard(0).set_slots(100);
+  for (const uint32_t slots : {0, 5}) {
+    cluster.server(1).shard(0).set_slots(slots);
+    cluster.Rounds(60);
+    EXPECT_THAT(cluster.stored_shard(0).members(), ElementsAre(2, 3));
+  }
+  cluster.server(1).shard(0).set_slots(6);
+  cluster.Rounds(10);
+  EXPECT_THAT(cluster.stored_shard(0).members(), ElementsAre(2, 3, 1));
+}
+
 TEST(Failover, LearnerThatRestartsItsCopyIsNotTakenIn) {
   FakeCluster cluster(WithShards(1));
   cluster.Form();
