@@ -75,6 +75,10 @@ class LongPageTest : public testing::Test, protected TestStore {
     steps_ = 0;
     int pages = 0;
     for (; options.from.place < wire::kListEnd; ++pages) {
+      if (pages > 2 * kManyKeys) {
+        ADD_FAILURE() << "the list does not end";
+        break;
+      }
       LongPage page;
       Outcome outcome = Outcome::kMayGrow;
       for (; outcome == Outcome::kMayGrow; ++steps_) {
