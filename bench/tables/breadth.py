@@ -27,7 +27,7 @@ class Feature:
     title: str
     job: str  # its name in the drivers
     interfaces: Sequence[str]
-    inputs: Sequence[Input]
+    inputs: Sequence[Optional[Input]]  # the small one and the large one
     before: State = VALUES
     after: Optional[State] = None  # None: the job only reads
 
@@ -70,11 +70,13 @@ SECTIONS = {
         Feature("script with undeclared keys", "script", ONLY_GATEWAY,
                 (Input(500, batch=10), Input(500, batch=500)))),
     "breadth-listings": (
+        Feature("`SCAN` with `TYPE`", "scan_type", ONLY_GATEWAY,
+                (WALKS[0], Input(1000, 16 << 10, batch=1000, passes=5))),
         Feature("list keys", "listing", (*SDKS_BUT_JAVA, GATEWAY), WALKS),
         Feature("list keys", "listing", ONLY_COMMANDS, [replace(one, passes=1) for one in WALKS]),
         Feature("`KEYS`", "keys", ONLY_GATEWAY, WALKS),
-        Feature("`SCAN` with `TYPE`", "scan_type", ONLY_GATEWAY,
-                (WALKS[0], Input(1000, 16 << 10, batch=1000, passes=5)))),
+        # It runs last, and first deletes the keys of the row above.
+        Feature("list keys after deleting 100,000", "listing", ONLY_GATEWAY, (None, WALKS[0]))),
     "breadth-scans": (
         Feature("ordered scan", "scan", SDKS, BULK_READS, State.INDEXED),
         Feature("ordered scan", "scan", ONLY_COMMANDS, FILES, State.INDEXED)),
@@ -156,7 +158,7 @@ def section(lab: Lab, marker: str, features: Sequence[Feature]) -> list[Row]:
 
     done = {(number, size): [measure(feature, data, interface) for interface in feature.interfaces]
             for size in (0, 1) for number, feature in enumerate(features)
-            for data in feature.inputs[size:size + 1]}
+            for data in feature.inputs[size:size + 1] if data}
     for store in whale, gateway, other:
         store.check()
     return [row for place in sorted(done) for row in done[place]]
