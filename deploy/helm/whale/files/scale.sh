@@ -23,7 +23,7 @@ elif [[ $planned -ne $REPLICAS ]]; then
     for id in $(jq 'range(max + 1; (env.REPLICAS | tonumber) + 1)' <<<"$known"); do
       whale admin remove-server "$id"
     done
-    fail "replicas cannot change from $planned to $REPLICAS: ${said##*whale: }"
+    fail "replicas cannot change from $planned to $REPLICAS: ${said#*whale: }"
   fi
   echo "$said"
 fi
