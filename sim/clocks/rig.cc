@@ -105,10 +105,16 @@ void Rig::Settle() {
   probe_.Revisit();
 }
 
+void Rig::NoteWrongClock(int64_t by_ns) {
+  // Longer than any run. Jumps of centuries would overflow the sum.
+  constexpr int64_t kYearNs = kSecond * 3600 * 24 * 365;
+  wrong_ns_ = std::min(wrong_ns_ + by_ns, kYearNs);
+}
+
 void Rig::ShiftClock(int64_t by_ms) {
   RareBranch<"fault: jump-clock">();
   world_.Trace(absl::StrCat("fault: the clock jumps by ", by_ms, " ms"));
-  wrong_ns_ += std::abs(by_ms) * kMillisecond;
+  NoteWrongClock(std::abs(by_ms) * kMillisecond);
   error_ms_ += by_ms;
   cluster_.coordinator().SetClockError(error_ms_);
 }
@@ -116,7 +122,7 @@ void Rig::ShiftClock(int64_t by_ms) {
 void Rig::ShiftServerClock(size_t server, int64_t by_ms) {
   world_.Trace(absl::StrCat("fault: the clock of server ", server + 1,
                             " jumps by ", by_ms, " ms"));
-  wrong_ns_ += std::abs(by_ms) * kMillisecond;
+  NoteWrongClock(std::abs(by_ms) * kMillisecond);
   cluster_.server(server).clock().set_wall_error_ms(server_errors_ms_[server] +=
                                                     by_ms);
 }
@@ -124,7 +130,7 @@ void Rig::ShiftServerClock(size_t server, int64_t by_ms) {
 void Rig::Pause(size_t server, int64_t for_ns) {
   BeginFault(absl::StrCat("pause of server ", server + 1),
              {.late_ns = for_ns + kFailover.late_ns});
-  if (cluster_.setup().pauses_stop_clocks) wrong_ns_ += for_ns;
+  if (cluster_.setup().pauses_stop_clocks) NoteWrongClock(for_ns);
   cluster_.server(server).PauseUntil(world_.now_ns() + for_ns);
   Run(for_ns);
 }

@@ -70,6 +70,7 @@ class Rig {
  private:
   void BeginFault(const std::string& what, Shift shift);
   Shift ShiftOfFullRestart(int64_t down_ns);
+  void NoteWrongClock(int64_t by_ns);
 
   World world_;
   Cluster cluster_;
