@@ -6,8 +6,11 @@
 
 #include "common/reserved_keys.h"
 #include "common/units.h"
+#include "sim/checkers/linearizability.h"
 #include "sim/disks/disk_fixture.h"
+#include "sim/operator.h"
 #include "sim/pool_faults.h"
+#include "sim/workload.h"
 
 namespace whale::sim::torn_write_test {
 namespace {
@@ -33,7 +36,7 @@ class TornWriteTest : public DiskTest {
     for (uint64_t seed = 1; seed <= 30; ++seed) {
       Begin(seed);
       ASSERT_TRUE(Put(old_key, "older").ok());
-      ASSERT_TRUE(Put(old_key, "acknowledged").ok());
+      ASSERT_TRUE(Put(old_key, previous_).ok());
       Run(10 * kMillisecond);
       TearWrites(cluster_.get(), ShardId(0), fate, [&] {
         client_->Submit(
@@ -65,6 +68,8 @@ class TornWriteTest : public DiskTest {
   const proto::ShardEntry& Shard() {
     return cluster_->coordinator().map()->shards(0);
   }
+
+  std::string previous_ = "acknowledged";
 };
 
 TEST_F(TornWriteTest, KeyGetsItsAcknowledgedValueBack) {
@@ -80,6 +85,42 @@ TEST_F(TornWriteTest, KeyGetsItsAcknowledgedValueBack) {
     KeepPrevious();
     ExpectAcknowledged("key");
     EXPECT_EQ(Shard().lost_epoch(), 0U);
+  }
+}
+
+// The writer got no answer, and only a failed comparison has told the version.
+TEST_F(TornWriteTest, CheckersKnowARestoredValueThatNobodyHasRead) {
+  using checkers::Answer;
+  previous_ = MakeValue("unread", 100);
+  for (const bool is_cleaned : {false, true}) {
+    ASSERT_NO_FATAL_FAILURE(Tear(PrimaryFate::kOld, "key", "key"));
+    if (is_cleaned) CycleThroughPools();
+    checkers::History history;
+    history.Invoke({.type = checkers::OperationType::kPut,
+                    .key = "key",
+                    .value = "unread"});
+    history.Invoke({.type = checkers::OperationType::kCompareAndPut,
+                    .answer = Answer::kCompareFailed,
+                    .key = "key",
+                    .value = "refused",
+                    .version = Missing().first(0).previous_version(),
+                    .invoked = 1,
+                    .answered = 2});
+    Operator admin(cluster_.get(), /*seed=*/1);
+    admin.RecordLosses({"key"}, &history);
+    admin.KeepPrevious();
+    ASSERT_TRUE(Await(20 * kSecond, [this] { return cluster_->IsWhole(); }));
+    const auto read = Do(OperationType::kGet, "key", "");
+    ASSERT_EQ(read.status, absl::OkStatus());
+    history.Invoke({.answer = Answer::kOk,
+                    .key = "key",
+                    .value = NameOfValue(read.value),
+                    .version = read.version,
+                    .invoked = world_->now_ns(),
+                    .answered = world_->now_ns()});
+    admin.RecordRestoredValues();
+    EXPECT_EQ(checkers::CheckLinearizability(history).problem, "")
+        << is_cleaned;
   }
 }
 
