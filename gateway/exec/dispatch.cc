@@ -34,7 +34,12 @@ void Dispatch(Call& call) {
 }
 
 void RunAtomically(Call& call) {
-  call.owner().executor().Start(std::make_unique<CommandStep>(&call));
+  auto step = std::make_unique<CommandStep>(&call);
+  // The executor would get there too, but only after it has written an error.
+  if (!step->plan.is_one_group && call.command().across != nullptr) {
+    return RunAcrossGroups(call, kGroupsRefused);
+  }
+  call.owner().executor().Start(std::move(step));
 }
 
 void StepInParts::Conclude() {
