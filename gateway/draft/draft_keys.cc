@@ -48,12 +48,12 @@ const Entry& DraftKeys::Slot::entry() const {
   return guess != nullptr && guess->read ? *guess->read : *kAbsent;
 }
 
-const DraftKeys::KeySlot* DraftKeys::Find(const std::string& key) const {
-  const auto found = index_.find(key);
+const DraftKeys::KeySlot* DraftKeys::Find(std::string_view key) const {
+  const auto found = index_.find(absl::string_view(key.data(), key.size()));
   return found == index_.end() ? nullptr : found->second;
 }
 
-DraftKeys::KeySlot& DraftKeys::FindOrAdd(const std::string& key) {
+DraftKeys::KeySlot& DraftKeys::FindOrAdd(std::string_view key) {
   // It would otherwise grow five times for a short pipeline.
   if (index_.capacity() == 0) index_.reserve(16);
   const auto add = [&](const auto& construct) {
@@ -61,7 +61,8 @@ DraftKeys::KeySlot& DraftKeys::FindOrAdd(const std::string& key) {
                                          std::tie(key), std::tuple());
     construct(added.first, &added);
   };
-  return *index_.lazy_emplace(key, add)->second;
+  const absl::string_view name(key.data(), key.size());
+  return *index_.lazy_emplace(name, add)->second;
 }
 
 void DraftKeys::DropValues() {
@@ -160,7 +161,7 @@ void DraftKeys::BeginRun() {
   watchers_.clear();
 }
 
-DraftKeys::KeySlot& DraftKeys::Use(const std::string& key, KeyUse use) {
+DraftKeys::KeySlot& DraftKeys::Use(std::string_view key, KeyUse use) {
   KeySlot& used = FindOrAdd(key);
   Slot& slot = used.second;
   const bool is_new = slot.use == KeyUse::kNothing && !slot.is_replaced;
@@ -169,7 +170,7 @@ DraftKeys::KeySlot& DraftKeys::Use(const std::string& key, KeyUse use) {
     slot.is_replaced = true;
     slot.written.emplace();
   } else if (!slot.is_replaced) {
-    WantSlot(key, use, &slot);
+    WantSlot(used.first, use, &slot);
     slot.use = std::max(slot.use, use);
   }
   return used;
