@@ -77,6 +77,19 @@ TEST_F(RunsTest, LoneCommandsAndUpdatesOfOneKeyReadNothing) {
   }
 }
 
+TEST_F(RunsTest, KeysThatARunHasSetAreNotRead) {
+  EXPECT_THAT(Pipe("set a 1\nmset b 2 c 3\nincr a\nincr c\n"),
+              EndsWith(":2\r\n:4\r\n"));
+  EXPECT_EQ(store_.gets, 0);
+  EXPECT_EQ(store_.batches, 1);
+}
+
+TEST_F(RunsTest, RunOfOverwritesKeepsTheLimitOnKeys) {
+  Pipe(Repeat("mset a# v b# v c# v\n", 1000));
+  EXPECT_EQ(store_.values.size(), 3000u);
+  EXPECT_EQ(store_.batches, 2);
+}
+
 TEST_F(RunsTest, EachCommandIsCountedOnce) {
   EXPECT_THAT(Pipe("set a x\nincr a\nget a\n" + Hit("1 b") +
                    "multi\nincr b\nget c\nexec\n"),
@@ -190,6 +203,15 @@ TEST_F(RunsTest, SplitKeepsTheOrderOfWaitingCommands) {
   store_.groups = {.shards = 2};
   Send("incr a\nincr b\n");
   EXPECT_EQ(Receive(), ":1\r\n:1\r\n:2\r\n:3\r\n:2\r\n");
+}
+
+TEST_F(RunsTest, SplitKeepsTheOrderOfARunOfOverwrites) {
+  Send("set a 1\nset b 1\nset a 2\nset b 2\n");
+  store_.groups = {.shards = 2};
+  NoteWrites();
+  EXPECT_EQ(Receive(), Repeat("+OK\r\n", 4));
+  EXPECT_EQ(written_, "abab");
+  EXPECT_EQ(store_.values["a"].value + store_.values["b"].value, "22");
 }
 
 class LinesTest : public WorkerTest {

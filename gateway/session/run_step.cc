@@ -6,6 +6,8 @@
 
 #include "common/check.h"
 #include "gateway/call/arguments.h"
+#include "gateway/call/planned_uses.h"
+#include "gateway/exec/executor.h"
 #include "gateway/session/replay.h"
 #include "gateway/store/database_keys.h"
 
@@ -62,12 +64,20 @@ bool RunStep::Fits(const Call& named, int database, std::string* group) const {
   if (plan.placement.shards == 1 && facts.merges_writes) return true;
   bool fits = !named.state().key_hashes.empty();
   ForEachKeyOf(named, [&](std::string_view key) {
+    if (!fits) return;
     const std::string stored = StoredKey(database, key);
     if (group->empty()) *group = stored;
     fits &= plan.placement.SameGroup(*group, stored) &&
             (facts.merges_writes || !plan.keys.contains(stored));
   });
   return fits;
+}
+
+// A plan tells what to read, which queues to join, and which calls fit.
+bool RunStep::NeedsNoPlan(Call& next) const {
+  return plan.placement.shards == 1 && facts.merges_writes &&
+         next.owner().executor().queues().empty() &&
+         PlannedUseOf(next) == KeyUse::kNothing;
 }
 
 bool RunStep::Add(Call& next) {
@@ -82,17 +92,26 @@ bool RunStep::Add(Call& next) {
   if (plan.placement.shards > 1 && !plan.keys.empty()) {
     group = plan.keys.begin()->first;
   }
-  size_t keys = plan.keys.size() + state.key_hashes.size();
+  size_t keys = plan.keys.size() + unplanned_keys_ + state.key_hashes.size();
   bool fits = !state.queue.empty() || Fits(next, state.database, &group);
   for (const auto& queued : state.queue) {
     keys += queued->state().key_hashes.size();
     fits = fits && Fits(*queued, state.database, &group);
   }
   if (!fits || keys > kMaxRunKeys) return false;
-  AddKeysOf(next, state.database);
-  for (const auto& queued : state.queue) AddKeysOf(*queued, state.database);
-  has_script_ |= HasFlag(next, kScript);
   calls_.push_back(&next);
+  if (planned_calls_ == 0 && NeedsNoPlan(next)) {
+    plan.may_write = true;
+    unplanned_keys_ = keys;
+    return true;
+  }
+  for (const Call* const named : std::span(calls_).subspan(planned_calls_)) {
+    AddKeysOf(*named, named->database());
+  }
+  for (const auto& queued : state.queue) AddKeysOf(*queued, state.database);
+  planned_calls_ = calls_.size();
+  unplanned_keys_ = 0;
+  has_script_ |= HasFlag(next, kScript);
   return true;
 }
 
@@ -103,6 +122,7 @@ void RunStep::Run(Draft& draft) {
   Call on_draft(&call.owner(), &draft, call.command(), {}, call.database());
   const size_t written_before = draft.written_bytes();
   reply_ends_.clear();
+  reply_ends_.reserve(calls_.size());
   stopped_call_.reset();
   for (const Call* const next : calls_) {
     const auto& queue = next->state().queue;

@@ -56,11 +56,16 @@ class RunStep final : public CommandStep {
  private:
   // `named`: a command, also one of an EXEC. `group`: a stored key, or empty.
   bool Fits(const Call& named, int database, std::string* group) const;
+  // Returns true if no use is made of the plan of a run of such calls.
+  bool NeedsNoPlan(Call& next) const;
   // Destroys the run, and returns its calls.
   std::vector<Call*> Dissolve();
 
   Source& source_;
   std::vector<Call*> calls_;
+  // The plan has the keys of all calls, or of none as long as none needs it.
+  size_t planned_calls_ = 0;
+  size_t unplanned_keys_ = 0;
   bool has_script_ = false;
   // Of the last draft. The first call's reply has the replies of all calls that
   // the draft has executed, and each of them ends at such an offset.
