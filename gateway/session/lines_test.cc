@@ -262,6 +262,53 @@ TEST_F(LinesTest, NothingPassesACommandThatMayUseSeveralGroups) {
       Passes("b", "watch a\n" + Hit("1 slow") + "multi\nincr a\nexec\n"));
 }
 
+TEST_F(LinesTest, PlainWriteAcrossGroupsHoldsUpOnlyItsGroups) {
+  for (const bool by_group : {false, true}) {
+    facts_.orders_by_group = by_group;
+    for (const char* stalled :
+         {"mset slow 1 slow2 1\n", "del slow slow2\n", "unlink slow slow2\n"}) {
+      EXPECT_EQ(Passes("b", stalled), by_group) << stalled;
+      EXPECT_FALSE(Passes("b{slow}", stalled)) << stalled;
+      EXPECT_FALSE(Passes("b{slow2}", stalled)) << stalled;
+    }
+  }
+}
+
+TEST_F(LinesTest, PlainWriteAcrossGroupsWaitsOnlyForItsGroups) {
+  facts_.orders_by_group = true;
+  // "b" follows the second command, with which it shares a group.
+  for (const std::string first : {"incr slow\n", "mset slow 1 slow2 1\n"}) {
+    EXPECT_TRUE(Passes("b", first + "mset a{b} 1 c 1\n")) << first;
+    EXPECT_FALSE(Passes("b", first + "mset a{b} 1 c{slow} 1\n")) << first;
+    EXPECT_FALSE(store_.values.contains("a{b}")) << first;
+  }
+  EXPECT_FALSE(Passes("b", "mget slow c\nmset a{b} 1 d 1\n"));
+  EXPECT_FALSE(store_.values.contains("d"));
+  facts_.bulk_multi = 2;
+  EXPECT_FALSE(Passes("b", "multi\nincr slow\nmset a 1 c 1\nincr d\nexec\n"));
+  EXPECT_FALSE(store_.values.contains("a"));
+}
+
+TEST_F(LinesTest, WritesAcrossGroupsHaveALimitInFlight) {
+  const auto in_flight = [this](const std::string& pipeline) {
+    shards_.stalled_writes = 0;
+    const Session& client = Arrive(pipeline);
+    const int writes = shards_.stalled_writes;
+    Pass(10'000);
+    EXPECT_TRUE(client.is_done());
+    return static_cast<size_t>(writes);
+  };
+  const std::string msets = Repeat("mset slow#a 1 slow#b 1\n", 500);
+  EXPECT_EQ(in_flight(msets), 2u);
+  facts_.orders_by_group = true;
+  EXPECT_EQ(in_flight(msets), kMaxKeysInFlight);
+  for (const int keys : {256, 257}) {
+    const std::string del = "del" + Repeat(" slow#", keys) + "\n";
+    EXPECT_EQ(in_flight(del + msets), kMaxKeysInFlight);
+    EXPECT_EQ(Passes("b", del), keys == 256);
+  }
+}
+
 TEST_F(LinesTest, EvalshaFindsTheScriptOfAnEarlierEval) {
   for (const bool by_group : {false, true}) {
     facts_.orders_by_group = by_group;

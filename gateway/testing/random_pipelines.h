@@ -73,6 +73,7 @@ class RandomPipelines {
     bool store_fails = false;  // INFO would hide the failures
     bool is_one_group = false;
     bool has_key_tags = false;
+    bool mostly_writes_across_groups = false;
   };
 
   RandomPipelines(Prng* random, int64_t now_ms)
@@ -82,7 +83,7 @@ class RandomPipelines {
   Pipeline Make(const Options& options);
 
  private:
-  void AddCommand();
+  void AddCommand(const Words& words);
   void AddReads();
   // `key`: the only one; empty: any.
   void AddTransaction(const std::string& key, bool is_watched);
@@ -91,6 +92,7 @@ class RandomPipelines {
   void Send(const Words& words, const std::string& fixed_reply);
   void ChooseTag();
   Words DataCommand();
+  Words CommandOf(const char* form);
   Words QueuedCommand(const std::string& key);
   std::string Fill(const std::string& placeholder);
   std::string OneOf(const std::vector<std::string>& choices);

@@ -14,6 +14,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -26,7 +27,8 @@ struct Observed {
   Words command;
   int database = 0;
   bool is_in_exec = false;
-  std::string group;  // whose order alone it keeps; empty: that of all
+  // The groups whose order alone it keeps. Empty: it keeps that of all.
+  std::set<std::string> groups;
   std::string reply;  // empty: the client has left, and the command has run
   int64_t sent_at = 0;
   int64_t replied_at = INT64_MAX;
