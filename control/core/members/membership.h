@@ -18,6 +18,12 @@ namespace whale::control {
 // and cannot refill others.
 absl::StatusOr<std::vector<uint32_t>> Survivors(const ShardView& view);
 
+// Returns true if the learner lacks the slots that any log needs. Full shards
+// beside it keep theirs. Its capacity does not show that: it is never below one
+// slot, which a small shard fits into.
+bool LacksSlots(const proto::ShardReport& learner,
+                const proto::ShardReport& source);
+
 // Returns true if the shard does not fit into the pool of `server`, and is
 // better off without it.
 bool WouldOverflow(const proto::StoredShard& stored, uint32_t server,
