@@ -230,6 +230,14 @@ class PageRepliesTest(PageCase):
         cluster.start_gateway(PORT + 1)
         self.assertEqual(self.page.view_with("none")["level"], "good")
 
+    def test_stalled_writes_show_the_advice_of_the_verdict(self):
+        self.start(self.new_cluster(shards=1))
+        self.page.view_with("none")
+        reply = self.page.reply()
+        reply["verdict"].update(level="degraded", cause="writes_stalled", advice="Delete keys.")
+        view, = self.page.views(reply)
+        self.assertEqual((view["title"], view["cure"]), ("Writes are stalled", "Delete keys."))
+
     def test_overdue_backup(self):
         record = self.directory / "record"
         record.write_text(f"{int(time.time()) - 9 * 3600}\n")

@@ -222,7 +222,7 @@ const BY_CAUSE = {
   pool_full: full,
   server_unreachable_and_pool_full: awayAndFull,
   disk_hung: sick,
-  writes_stalled: titled('Writes are stalled'),
+  writes_stalled: (_, {advice}) => ({title: 'Writes are stalled', text: '', cure: advice}),
   clients_refused: titled('New clients are refused',
                           'Disconnect some clients, or raise the limit.'),
   store_unusable: titled('The configuration store needs attention'),
