@@ -14,11 +14,16 @@ ROOT = Path(__file__).resolve().parents[1]
 INCLUDES = [ROOT / "client/include", ROOT / "volume/include"]
 # The structs that programs fill in.
 ARGUMENTS = r"\w+Options|Mutation|Condition|Batch|Memory|VolumeImport|VolumeExport"
+# Debian 12's Abseil includes an obsolete header, which warns in every program that uses Abseil.
+OLD_ABSEIL = """#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wcpp"
+#include <absl/base/config.h>
+#pragma GCC diagnostic pop"""
 
 
 def program():
     """The README's example, and each struct with all members omitted but one."""
-    lines = [re.search(r"```cpp\n(.*?)```", (ROOT / "README.md").read_text(), re.S)[1]]
+    lines = [OLD_ABSEIL, re.search(r"```cpp\n(.*?)```", (ROOT / "README.md").read_text(), re.S)[1]]
     for header in (path for include in INCLUDES for path in include.glob("whale/*.h")):
         lines.append(f"#include <whale/{header.name}>")
         code = re.sub(r"//.*", "", header.read_text())

@@ -1,33 +1,44 @@
-# Clang's precompiled headers: one for all code, and two on top of it for tests.
+# Precompiled headers: one for all code, and two that add what tests include. A compiler takes one
+# only with the flags that it was made with, so each exists once per level of optimization.
 
-# whale_precompile(NAME [ON other] [SUM_FLAGS flag...]) compiles cmake/NAME.h.
+# Some packages define these for their users, and GCC refuses a header that was made without them.
+set(whale_package_macros -DGTEST_HAS_PTHREAD=1 -DNOMINMAX)
+
+# Compiles cmake/NAME.h with the further flags, unless that is done already. Sets `result` to the
+# file that a source must include to get it.
 #
-# It is made without ccache, because it contains absolute paths. NAME.pch.sum has its
-# preprocessed text, which ccache hashes instead, and which changes only if a header does.
-function(whale_precompile name)
-  cmake_parse_arguments(ARG "" "ON" "SUM_FLAGS" ${ARGN})
+# It is made without ccache, because it contains absolute paths. Its .sum has its preprocessed
+# text, which ccache hashes instead, and which changes only if a header does.
+function(whale_precompile result name)
+  string(MAKE_C_IDENTIFIER "${name}${ARGN}" variant)
+  set(header ${PROJECT_BINARY_DIR}/precompiled/${variant}.h)
+  set(${result} ${header} PARENT_SCOPE)
+  if(TARGET whale_${variant})
+    return()
+  endif()
+  file(CONFIGURE OUTPUT ${header} CONTENT "#include \"cmake/${name}.h\"\n")
   string(TOUPPER ${CMAKE_BUILD_TYPE} type)
   separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS} ${CMAKE_CXX_FLAGS_${type}}")
   get_directory_property(options COMPILE_OPTIONS)
   list(FILTER options EXCLUDE REGEX "-W")
-  set(header ${PROJECT_SOURCE_DIR}/cmake/${name}.h)
-  set(pch ${PROJECT_BINARY_DIR}/${name}.pch)
-  set(compile ${CMAKE_CXX_COMPILER} -std=c++20 ${flags} ${options} -fPIC -fvisibility-inlines-hidden
-    -I${PROJECT_SOURCE_DIR} -I${PROJECT_BINARY_DIR} -I${PROJECT_SOURCE_DIR}/client/include -x c++-header ${header})
+  list(APPEND options -w ${whale_package_macros})
+  set(compile ${CMAKE_CXX_COMPILER} -std=c++${CMAKE_CXX_STANDARD} ${flags} ${options} ${ARGN} -fPIC
+    -fvisibility-inlines-hidden -I${PROJECT_SOURCE_DIR} -I${PROJECT_BINARY_DIR}
+    -I${PROJECT_SOURCE_DIR}/client/include -x c++-header ${header})
+  set(pch ${header}.gch)
   # An upgraded package has headers with old dates, which Ninja does not notice.
   file(GLOB packages /var/lib/dpkg/status)
+  # Clang refuses the header once a comment in one of Whale's own has changed.
   add_custom_command(OUTPUT ${pch}.sum
-    COMMAND ${compile} -E -P -dD ${ARG_SUM_FLAGS} -MD -MT ${pch}.sum -MF ${pch}.d -o ${pch}.new
+    COMMAND ${compile} -E -P -dD $<$<STREQUAL:${name},precompiled_sim>:-C> -MD -MT ${pch}.sum -MF ${pch}.d
+      -o ${pch}.new
     COMMAND ${CMAKE_COMMAND} -E copy_if_different ${pch}.new ${pch}.sum
-    DEPENDS ${header} ${packages} whale_proto_header DEPFILE ${pch}.d VERBATIM)
-  if(ARG_ON)
-    set(base ${PROJECT_BINARY_DIR}/${ARG_ON}.pch)
-    list(APPEND compile -include-pch ${base} -Xclang -fno-validate-pch)
+    DEPENDS ${header} ${packages} whale_proto_header DEPFILE ${pch}.d VERBATIM COMMAND_EXPAND_LISTS)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+    list(APPEND compile -fpch-instantiate-templates -Xclang -fmodules-embed-all-files)
   endif()
-  add_custom_command(OUTPUT ${pch}
-    COMMAND ${whale_huge_pages} ${compile} -fpch-instantiate-templates -Xclang -fmodules-embed-all-files -o ${pch}
-    DEPENDS ${pch}.sum ${base} VERBATIM)
-  add_custom_target(whale_${name} DEPENDS ${pch})
+  add_custom_command(OUTPUT ${pch} COMMAND ${whale_huge_pages} ${compile} -o ${pch} DEPENDS ${pch}.sum VERBATIM)
+  add_custom_target(whale_${variant} DEPENDS ${pch})
 endfunction()
 
 function(whale_use_precompiled target)
@@ -39,18 +50,20 @@ function(whale_use_precompiled target)
       set(name precompiled_sim)
     endif()
   endif()
-  set(pch ${PROJECT_BINARY_DIR}/${name}.pch)
-  # Clang would refuse the header at another level of optimization.
-  target_compile_options(${target} PRIVATE "SHELL:-include-pch '${pch}' -Xclang -fno-validate-pch")
+  set_property(TARGET ${target} PROPERTY POSITION_INDEPENDENT_CODE OFF)
+  target_compile_options(${target} PRIVATE -fPIC -Winvalid-pch ${whale_package_macros}
+    "$<$<CXX_COMPILER_ID:Clang>:SHELL:-Xclang -fno-validate-pch>")
   get_target_property(sources ${target} SOURCES)
-  set_property(SOURCE ${sources} TARGET_DIRECTORY ${target} APPEND PROPERTY OBJECT_DEPENDS ${pch})
-  add_dependencies(${target} whale_${name})
+  foreach(source IN LISTS sources)
+    get_property(level SOURCE ${source} TARGET_DIRECTORY ${target} PROPERTY WHALE_LEVEL_FLAGS)
+    whale_precompile(header ${name} ${level})
+    set_source_files_properties(${source} TARGET_DIRECTORY ${target} PROPERTIES
+      COMPILE_OPTIONS "${level};-include;${header}" OBJECT_DEPENDS ${header}.gch)
+    cmake_path(GET header STEM variant)
+    add_dependencies(${target} whale_${variant})
+  endforeach()
 endfunction()
 
-# Clang is faster with its heap in huge pages.
+# A compiler is faster with its heap in huge pages.
 set(whale_huge_pages env GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
 list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER ${whale_huge_pages})
-whale_precompile(precompiled)
-whale_precompile(precompiled_tests ON precompiled)
-# This one has Whale's own headers. Clang refuses it once a comment in one of them has changed.
-whale_precompile(precompiled_sim ON precompiled_tests SUM_FLAGS -C)

@@ -59,6 +59,7 @@ constexpr HashRange RangeOf(uint32_t shard, uint32_t first, uint32_t count) {
 
 // REQUIRES: child >= first.
 constexpr uint32_t ParentOf(uint32_t child, uint32_t first) {
+  // NOLINTNEXTLINE(clang-analyzer-core.BitwiseShift): a child has a halving
   return child - (first << (HalvingsOf(child, first, child + 1) - 1));
 }
 

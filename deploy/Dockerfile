@@ -1,9 +1,16 @@
 # An image with the program `whale`, and with etcd for its coordinators. The command
 # chooses between server, coordinator and tools. The chart's jobs use curl, jq and openssl.
 #   docker build -f deploy/Dockerfile -t whale .
-FROM debian:12 AS build
-COPY deploy/install_packages.sh /tmp/
-RUN /tmp/install_packages.sh --release
+FROM mambaorg/micromamba AS micromamba
+
+FROM debian:12 AS toolchain
+COPY --from=micromamba /bin/micromamba /usr/local/bin/
+COPY deploy/install_packages.sh deploy/install_toolchain.sh /tmp/
+RUN /tmp/install_packages.sh --release \
+ && apt-get install -y --no-install-recommends ca-certificates \
+ && /tmp/install_toolchain.sh
+
+FROM toolchain AS build
 COPY . /src
 RUN /src/deploy/release.sh --out /build deb
 

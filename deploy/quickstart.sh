@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Builds and tries Whale on a fresh Debian 12 or 13. Installs missing packages, builds
-# the release, and runs main_job.sh: starts three replicas on this machine, writes,
-# reads, shows an optimistic commit, changes the chain, runs a short YCSB, and stops.
+# Builds and tries Whale on a Debian 12 or 13 with GCC 16 and CMake 4.4. Installs missing
+# packages, builds the release, and runs main_job.sh: starts three replicas on this machine,
+# writes, reads, shows an optimistic commit, changes the chain, runs a short YCSB, and stops.
 #
 #   deploy/quickstart.sh
 #

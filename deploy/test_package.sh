@@ -96,8 +96,7 @@ use_volumes() { # whale
 use_libraries() { # whale
   cc -std=c11 -Wall -Wextra -Wpedantic -Werror "$examples/main.c" \
     $(pkg-config --cflags --libs whale) -o "$work/c_example"
-  # With GCC, whichever compiler has built the SDK.
-  CXX=g++ cmake -S "$examples" -B "$work/cpp" -G Ninja -DCMAKE_PREFIX_PATH="${1%/bin/whale}" >/dev/null
+  cmake -S "$examples" -B "$work/cpp" -G Ninja -DCMAKE_PREFIX_PATH="${1%/bin/whale}" >/dev/null
   cmake --build "$work/cpp" --target whale_example
   whale=$1 start_dev --redis-port 0 --pool-bytes 256MiB
   "$work/cpp/whale_example" --cluster "127.0.0.1:$port"

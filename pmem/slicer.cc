@@ -16,6 +16,7 @@ Slicer::Slicer(const SliceLimits& limits)
 
 const BlockGroup& Slicer::Next(const BlockGroup& group, uint64_t done_bytes) {
   const uint64_t total_bytes = group.bytes.size();
+  // NOLINTNEXTLINE(bugprone-return-const-ref-from-parameter): see the header
   if (done_bytes == 0 && total_bytes <= slice_bytes_) return group;
   WHALE_CHECK(done_bytes < total_bytes);
   const uint64_t end = std::min(done_bytes + slice_bytes_, total_bytes);

@@ -28,7 +28,7 @@ inline constexpr uint32_t kPoolReplicasFrom = 16;
 
 inline void DropEpochIds(const logstore::Geometry& geometry, std::byte* pool) {
   const logstore::PoolLayout layout = logstore::LayoutOf(geometry);
-  for (uint16_t number = 0; number < geometry.shard_count; ++number) {
+  for (uint32_t number = 0; number < geometry.shard_count; ++number) {
     const ShardId shard(number);
     std::byte* const first = pool + layout.State(shard, 0);
     std::byte* const second = pool + layout.State(shard, 1);

@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
 # Runs the README's two commands as on a new machine: in a minimal Debian with another
-# boot id and host name, on a clone of HEAD. Needs root.
+# boot id and host name, on a clone of HEAD. That Debian gets only GCC and CMake beforehand.
+# Needs root and micromamba.
 #
-#   tests/fresh_machine.sh [--dir DIR] [--cache] SUITE [COMMAND...]
+#   tests/fresh_machine.sh [--dir DIR] [--cache] [--plain] SUITE [COMMAND...]
 #
 #   SUITE      bookworm (Debian 12) or trixie (Debian 13)
 #   COMMAND    runs in the clone, instead of deploy/quickstart.sh and tests/run.sh
 #   --dir DIR  keeps the machine there, and continues with one that is there
 #   --cache    shares this machine's compiler cache
+#   --plain    leaves out GCC and CMake, as on a host that only runs Whale
 set -euo pipefail
 source=$(realpath "$(dirname "${BASH_SOURCE[0]}")/..")
 usage() {
@@ -15,11 +17,12 @@ usage() {
   exit 2
 }
 
-root='' cache=''
+root='' cache='' plain=false
 while [[ ${1-} == --* ]]; do
   case $1 in
     --dir) [[ $# -gt 1 ]] || usage; root=$(realpath -m "$2"); shift ;;
     --cache) cache=$(ccache --get-config cache_dir) ;;
+    --plain) plain=true ;;
     *) usage ;;
   esac
   shift
@@ -46,6 +49,7 @@ if [[ ! -e $root/etc/apt/apt.conf.d/host ]]; then
   apt-config dump | sed -n '/^Acquire::\(http::Proxy\|Check-Valid-Until\)/p' \
     >"$root/etc/apt/apt.conf.d/host"
 fi
+[[ $plain == true || -d $root/opt/whale-toolchain ]] || "$source/deploy/install_toolchain.sh" "$root"
 [[ -d $root/whale ]] || git init --quiet "$root/whale"
 git -C "$root/whale" fetch --quiet "$source" HEAD
 git -C "$root/whale" checkout --quiet --force FETCH_HEAD

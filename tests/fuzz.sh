@@ -6,7 +6,7 @@
 #   fuzz.sh --list                      only prints the targets
 #   fuzz.sh --preset asan-ubsan ...     shares that build: ready sooner, finds less
 #
-# Needs the Debian packages clang and libclang-rt-dev. Works in build/fuzz
+# Needs the Debian packages clang-22 and libclang-rt-22-dev. Works in build/fuzz
 # (WHALE_FUZZ_DIR names another place): what the fuzzers learn stays in
 # corpus/TARGET there and is where the next run begins, after the seeds that
 # tests/fuzz/corpus and the program fuzz_seeds give. An input that fails is kept
@@ -16,7 +16,7 @@ set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 readonly root
 WORK=${WHALE_FUZZ_DIR:-$root/build/fuzz}
-configuration=(-G Ninja -DCMAKE_CXX_COMPILER=clang++ -DCMAKE_BUILD_TYPE=Debug -DWHALE_FUZZ=ON)
+configuration=(-G Ninja -DCMAKE_CXX_COMPILER=clang++-22 -DCMAKE_BUILD_TYPE=Debug -DWHALE_FUZZ=ON)
 mapfile -t TARGETS < <(basename -s _fuzz.cc "$root"/tests/fuzz/*_fuzz.cc)
 
 usage() { sed -n '2,14s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"; }
@@ -64,8 +64,8 @@ while [[ $# -gt 0 ]]; do
 done
 [[ ${#targets[@]} -gt 0 ]] || targets=("${TARGETS[@]}")
 
-if ! command -v clang++ >/dev/null; then
-  echo "fuzz.sh: clang++ is missing: apt-get install clang libclang-rt-dev" >&2
+if ! command -v clang++-22 >/dev/null; then
+  echo "fuzz.sh: clang++-22 is missing: apt-get install clang-22 libclang-rt-22-dev" >&2
   exit 2
 fi
 

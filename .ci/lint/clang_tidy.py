@@ -19,7 +19,7 @@ CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "whale-
 # The analyzer gives up on a function after so many steps. Its default is 225,000.
 PRODUCT_ANALYSIS = "max-nodes=30000"
 TEST_ANALYSIS = "mode=shallow,max-nodes=5000"
-PRECOMPILED = "precompiled_tests.pch"
+CLANG, CLANG_TIDY = "clang-22", "clang-tidy-22"
 HUGE_PAGES = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"}
 
 DIAGNOSTIC = re.compile(r"^(\S+):(\d+):\d+: (error|warning|note): (.*?)"
@@ -38,7 +38,7 @@ def prepare(build: Path | None) -> Path:
     build = build.resolve()
     _, targets = run(["ninja", "-C", build, "-t", "targets", "all"])
     run(["ninja", "-C", build,
-         *re.findall(rf"^([^/]\S*\.h|{PRECOMPILED}): CUSTOM_COMMAND$", targets, re.MULTILINE)])
+         *re.findall(r"^([^/]\S*\.h): CUSTOM_COMMAND$", targets, re.MULTILINE)])
     return build
 
 
@@ -49,7 +49,7 @@ def digest(path: str) -> str:
 
 @functools.cache
 def version() -> str:
-    return run(["clang-tidy", "--version"])[1].partition("Host CPU")[0]
+    return run([CLANG_TIDY, "--version"])[1].partition("Host CPU")[0]
 
 
 def build_plugin() -> Path:
@@ -59,15 +59,23 @@ def build_plugin() -> Path:
     if not plugin.exists():
         CACHE.mkdir(parents=True, exist_ok=True)
         new = plugin.with_suffix(f".{os.getpid()}")
-        run(["clang++", "-shared", "-fPIC", *plugin_flags(), PLUGIN, "-o", new])
+        run([CLANG, "--driver-mode=g++", "-shared", "-fPIC", *plugin_flags(), PLUGIN, "-o", new])
         os.replace(new, plugin)
     return plugin
+
+
+def precompile(unit: Unit, directory: Path) -> Path:
+    """Compiles the headers that tests share, with the flags of one of them."""
+    header = directory / "tests.pch"
+    run([CLANG, *unit.flags, "-w", "-fpch-instantiate-templates", "-xc++-header",
+         "cmake/precompiled_tests.h", "-o", header])
+    return header
 
 
 def cache_entry(main: Path, flags: list[str], unit: Unit, build: Path) -> Path:
     """Names an entry by all that the result depends on, without its location."""
     # If this fails, clang-tidy does too, and says why.
-    _, rule = run(["clang", "-M", *flags, main], (0, 1))
+    _, rule = run([CLANG, "-M", *flags, main], (0, 1))
     inputs = shlex.split(rule.replace("\\\n", ""))[2:] + [".clang-tidy", PLUGIN, __file__]
     key = json.dumps([version(), flags, unit.files, main.read_text(),
                       [(path, digest(path)) for path in inputs]])
@@ -92,7 +100,7 @@ def parse(output: str, main: Path, lines: list[tuple[str, str, int]]) -> list[Fi
 
 
 def analyze(unit: Unit, exempt: exemptions.Exemptions, build: Path,
-            plugin: Path) -> list[Finding]:
+            plugin: Path, precompiled: Path | None) -> list[Finding]:
     """Returns all that clang-tidy finds in a unit, in whichever file."""
     lines = unit.main_file(exempt)
     flags = unit.flags + sorted({f"-iquote{(ROOT / file).parent}" for file in unit.files})
@@ -104,13 +112,11 @@ def analyze(unit: Unit, exempt: exemptions.Exemptions, build: Path,
         entry = cache_entry(main, flags, unit, build)
         if entry.exists():
             return [Finding(*fields) for fields in json.loads(entry.read_text())]
-        # The product goes without, so that a missing include shows. With modules, clang-tidy
-        # would preprocess the header again.
+        # The product goes without, so that a missing include shows.
         if unit.has_precompiled_gtest:
-            flags += ["-include-pch", str(build / PRECOMPILED), "-Xclang", "-fno-validate-pch",
-                      "-Xclang", "-fno-cxx-modules"]
+            flags += ["-include-pch", str(precompiled), "-Xclang", "-fno-validate-pch"]
         begun = time.monotonic()
-        failed, output = run(["clang-tidy", "--quiet", "--config-file=.clang-tidy",
+        failed, output = run([CLANG_TIDY, "--quiet", "--config-file=.clang-tidy",
                               f"--load={plugin}", main, "--", *flags], (0, 1), HUGE_PAGES)
     findings = parse(output, main, lines)
     if failed and not findings:
@@ -149,7 +155,11 @@ def lint(files: list[str], exempt: exemptions.Exemptions, build: Path | None,
     units.sort(key=lambda unit: -len(unit.files))  # the longest begin first
     linted = set(files)
     plugin = build_plugin()
-    with ThreadPoolExecutor(jobs) as pool:
-        results = pool.map(lambda unit: analyze(unit, exempt, prepared, plugin), units)
+    test = next((unit for unit in units if unit.has_precompiled_gtest), None)
+    with (tempfile.TemporaryDirectory(prefix="whale-lint.") as directory,
+          ThreadPoolExecutor(jobs) as pool):
+        precompiled = precompile(test, Path(directory)) if test else None
+        results = pool.map(lambda unit: analyze(unit, exempt, prepared, plugin, precompiled),
+                           units)
         return [finding for unit, findings in zip(units, results)
                 for finding in findings if counts(finding, unit, linted, exempt)]

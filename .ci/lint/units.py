@@ -75,14 +75,20 @@ def included_first(files: Iterable[str]) -> list[str]:
     return list(visit(files))
 
 
+@functools.cache
+def gcc_library() -> str:
+    """Returns the flag without which clang would take the C++ library of Debian's older GCC."""
+    return f"--gcc-install-dir={Path(run(['g++', '-print-libgcc-file-name'])[1]).parent}"
+
+
 def parser_flags(command: str) -> list[str]:
     """Returns the flags of a compile command that change what the source means."""
-    flags = []
+    flags = [gcc_library()]  # that of a cross-build comes later, and replaces it
     words = iter(shlex.split(command))
     for word in words:
         if word == "-isystem":
             flags += [word, next(words)]
-        elif word.startswith(("-I", "-D", "-U", "-std=", "--target=", "--sysroot=")):
+        elif word.startswith(("-I", "-D", "-U", "-std=", "--target=", "--sysroot=", "--gcc-")):
             flags.append(word)
     return flags
 
@@ -100,18 +106,18 @@ def compiled_units(build: Path) -> Iterator[Unit]:
             continue
         command = entry["command"]
         yield Unit(parser_flags(command), files,
-                   bool(re.search(r"/precompiled_(tests|sim)\.pch", command)))
+                   bool(re.search(r"/precompiled_(tests|sim)\w*\.h", command)))
 
 
 def plugin_flags() -> list[str]:
-    return ["-std=c++17", "-isystem", run(["llvm-config", "--includedir"])[1].strip()]
+    return ["-std=c++17", "-isystem", run(["llvm-config-22", "--includedir"])[1].strip()]
 
 
 def default_flags(file: str, build: Path) -> list[str]:
     if file == PLUGIN:
         return plugin_flags()
-    standard = "-std=gnu11" if tree.language(file) == "c" else "-std=c++20"
-    return [standard, f"-I{ROOT}", f"-I{build}", f"-I{ROOT / SDK_HEADERS}",
+    standard = "-std=gnu23" if tree.language(file) == "c" else "-std=c++23"
+    return [standard, gcc_library(), f"-I{ROOT}", f"-I{build}", f"-I{ROOT / SDK_HEADERS}",
             *EXTRA_FLAGS.get(file, [])]
 
 

@@ -27,6 +27,10 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - run: deploy/install_toolchain.sh
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       # Each change passes the gate. All stages run weekly, on request, and for a release.
       - run: .ci/run
         id: gate
@@ -52,9 +56,16 @@ jobs:
       image: debian:12
       options: --privileged --init --shm-size=12g
     steps:
-      - run: apt-get update && apt-get install -y ca-certificates git
+      - run: apt-get update && apt-get install -y bzip2 ca-certificates git
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: deploy/install_toolchain.sh
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: deploy/quickstart.sh
       - run: tests/run.sh
       - run: |
@@ -68,10 +79,14 @@ jobs:
           path: build/dist
           if-no-files-found: error
 
-  # Without a container, so with Ubuntu's own compilers and libraries.
+  # Without a container, so with Ubuntu's own libraries.
   ubuntu:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: sudo env "PATH=$PATH" deploy/install_toolchain.sh
       - run: deploy/quickstart.sh

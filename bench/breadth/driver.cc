@@ -420,7 +420,7 @@ void Serve(const std::string& address, const std::string& awaited_replicas) {
     }
     const int64_t spent_ns = MonotonicNs() - begin_ns;
     jobs->End();
-    std::cout << static_cast<double>(spent_ns) / 1e9 << std::endl;
+    std::cout << static_cast<double>(spent_ns) / 1e9 << '\n' << std::flush;
   }
 }
 

@@ -1,9 +1,9 @@
 # A program outside Whale's tree:
 #   cmake -S . -B build -DCMAKE_PREFIX_PATH=<where Whale is installed>
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(whale_example LANGUAGES CXX)
 
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 
 find_package(whale REQUIRED)

@@ -141,6 +141,7 @@ absl::StatusOr<uid_t> FindInTable(const char* path, const SocketAddress& peer,
     char local[64], remote[64];
     unsigned int state = 0, user = 0;
     unsigned long inode = 0;
+    // NOLINTNEXTLINE(*-string-to-number-conversion): the kernel wrote them
     if (std::sscanf(line.c_str(), " %*s %63s %63s %x %*s %*s %*s %u %*s %lu",
                     local, remote, &state, &user, &inode) != 5 ||
         !IsSocketOf(local, remote, peer, own)) {

@@ -3,8 +3,14 @@
 # they need of a system.
 
 libraries_of() { # FILE...
-  local list
-  list=$(env -u LD_LIBRARY_PATH -u LD_PRELOAD ldd "$@") || return
+  local list file own=$PWD/debian-runtime
+  # The loader may prefer the libraries of a newer GCC, which belong to no package.
+  mkdir -p "$own"
+  for file in $(dpkg-query -L {libstdc++6,libgcc-s1}:"$(dpkg --print-architecture)" |
+    grep -E '/(libstdc\+\+\.so\.6\.[0-9.]+|libgcc_s\.so\.1)$'); do
+    ln -sf "$file" "$own/$(basename "${file/.so.6.*/.so.6}")"
+  done
+  list=$(env -u LD_PRELOAD LD_LIBRARY_PATH="$own" ldd "$@") || return
   if grep 'not found' <<<"$list" >&2; then return 1; fi
   awk '$2 == "=>" { print $3 }' <<<"$list" | sort -u
 }

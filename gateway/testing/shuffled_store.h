@@ -123,14 +123,15 @@ class ShuffledStore final : public TestStore {
       if (!absl::IsDeadlineExceeded(failure) || random_->Chance(0.3)) return;
       done = [](auto) {};
     }
-    steps_.emplace_back([this, done = std::move(done), request]() mutable {
-      request(Done([this, &done](auto result) {
-        steps_.emplace_back([done = std::move(done), result]() mutable {
-          done(std::move(result));
+    steps_.emplace_back(
+        [this, done = std::move(done), request = std::move(request)]() mutable {
+          request(Done([this, &done](auto result) {
+            steps_.emplace_back([done = std::move(done), result]() mutable {
+              done(std::move(result));
+            });
+          }));
+          memory.RunOne();
         });
-      }));
-      memory.RunOne();
-    });
   }
 
   Prng* const random_;

@@ -65,7 +65,7 @@ class TornWriteTest : public DiskTest {
       EXPECT_EQ(Get(key, server).value_or("none"), "acknowledged") << server;
     }
   }
-  const proto::ShardEntry& Shard() {
+  const proto::ShardEntry& OnlyShard() {
     return cluster_->coordinator().map()->shards(0);
   }
 
@@ -84,7 +84,7 @@ TEST_F(TornWriteTest, KeyGetsItsAcknowledgedValueBack) {
     RestartAll();
     KeepPrevious();
     ExpectAcknowledged("key");
-    EXPECT_EQ(Shard().lost_epoch(), 0U);
+    EXPECT_EQ(OnlyShard().lost_epoch(), 0U);
   }
 }
 
@@ -132,7 +132,7 @@ TEST_F(TornWriteTest, NewKeyCanBeCreated) {
   EXPECT_TRUE(
       Do(OperationType::kCompareAndPut, "key", "acknowledged", 0).status.ok());
   ExpectAcknowledged("key");
-  EXPECT_EQ(Shard().lost_epoch(), 0U);
+  EXPECT_EQ(OnlyShard().lost_epoch(), 0U);
 }
 
 TEST_F(TornWriteTest, WriteOfAVolumeRaisesTheLossMark) {
@@ -142,13 +142,13 @@ TEST_F(TornWriteTest, WriteOfAVolumeRaisesTheLossMark) {
         Tear(PrimaryFate::kOld, old_key, page, kPageValueBytes));
     KeepPrevious();
     ExpectAcknowledged(old_key);
-    EXPECT_EQ(Shard().lost_epoch(), 1U);
+    EXPECT_EQ(OnlyShard().lost_epoch(), 1U);
   }
 }
 
 TEST_F(TornWriteTest, CorruptPreviousValueComesFromAnotherMember) {
   ASSERT_NO_FATAL_FAILURE(Tear(PrimaryFate::kOld, "key", "key"));
-  ServerNode& primary = cluster_->server(Shard().members(0) - 1);
+  ServerNode& primary = cluster_->server(OnlyShard().members(0) - 1);
   const Lsn previous(Missing().first(0).previous_version());
   int corrupted = 0;
   for (const StoredRecord& record : RecordsOfRun(primary, ShardId(0))) {
@@ -168,7 +168,7 @@ TEST_F(TornWriteTest, CorruptPreviousValueComesFromAnotherMember) {
 TEST_F(TornWriteTest, ValueIsCleanedOnlyOnceItsSuccessorCannotSeemTorn) {
   Begin(1);
   const std::string value(20'000, 'v');
-  ServerNode& last = cluster_->server(Shard().members(2) - 1);
+  ServerNode& last = cluster_->server(OnlyShard().members(2) - 1);
   logstore::Pool& pool = *last.pool();
   int freed = 0;
   for (int i = 0; i < 100; ++i) {

@@ -1,6 +1,6 @@
 # A user's project that builds Whale's SDK along with its own code. run.sh copies it
 # out of the checkout. It asks for an older C++, and sets no build type.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(user LANGUAGES CXX)
 set(CMAKE_CXX_STANDARD 17)
 enable_testing()

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Builds deploy/Dockerfile without a registry, on a Debian from debootstrap. Writes three
-# images into DIR: whale.tar; load.tar, which adds Python; and pause.tar. Needs root.
+# images into DIR: whale.tar; load.tar, which adds Python; and pause.tar. Needs root and
+# micromamba.
 #
 #   tests/kubernetes/images.sh DIR
 set -euo pipefail
@@ -22,6 +23,8 @@ if ! "${buildah[@]}" inspect debian:12-slim &>/dev/null; then
     >base/etc/apt/apt.conf.d/host
   printf 'FROM scratch\nCOPY . /\n' | build debian:12 --tag debian:12-slim -f - base
 fi
+printf 'FROM scratch\nCOPY micromamba /bin/\n' |
+  build mambaorg/micromamba -f - "$(dirname "$(command -v micromamba)")"
 echo "cache_dir = /ccache" >ccache.conf
 build whale --volume "$PWD/ccache:/ccache" --volume "$PWD/ccache.conf:/etc/ccache.conf" \
   -f "$source/deploy/Dockerfile" --ignorefile "$source/deploy/Dockerfile.dockerignore" "$source"

@@ -92,6 +92,7 @@ TEST(SharedClientTest,
   std::atomic<uint32_t> running = 0;
   std::vector<std::vector<checkers::Operation>> done(kThreads);
   std::vector<std::thread> threads;
+  threads.reserve(kThreads);
   for (uint32_t t = 0; t < kThreads; ++t) {
     threads.emplace_back([&, t] {
       Prng random(t + 1);

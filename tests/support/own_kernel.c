@@ -16,3 +16,6 @@ FILE* fopen64(const char* path, const char* mode) {
   const int is_boot_id = strcmp(path, "/proc/sys/kernel/random/boot_id") == 0;
   return next(is_boot_id && own != NULL ? own : path, mode);
 }
+
+// Builds of the C++ library differ in which of the two they call.
+FILE* fopen(const char* path, const char* mode) { return fopen64(path, mode); }
