@@ -18,6 +18,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "common/address.h"
+#include "common/append_read.h"
 #include "common/status_macros.h"
 #include "common/units.h"
 
@@ -143,10 +144,7 @@ class TextDecoder {
   }
 
   absl::Status ReadPiece() {
-    const size_t had = bytes_.size();
-    bytes_.resize(had + kPieceBytes);
-    const auto got = source_(bytes_.data() + had, kPieceBytes);
-    bytes_.resize(had + got.value_or(0));
+    const auto got = AppendRead(&bytes_, kPieceBytes, source_);
     is_at_end_ = got.ok() && *got == 0;
     return got.status();
   }
@@ -270,9 +268,9 @@ absl::StatusOr<std::string> ReadBinary(const std::string& path) {
       return CannotRead(path,
                         "it is larger than 16 MiB; is it the right file?");
     }
-    bytes.resize(had + 64 * kKiB);
-    WHALE_ASSIGN_OR_RETURN(got, file.Read(bytes.data() + had, 64 * kKiB));
-    bytes.resize(had + got);
+    WHALE_ASSIGN_OR_RETURN(
+        got, AppendRead(&bytes, 64 * kKiB,
+                        std::bind_front(&InputFile::Read, &file)));
   } while (got > 0);
   return bytes;
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/append_read.h"
 #include "common/status_macros.h"
 #include "common/units.h"
 #include "tools/records/byte_runs.h"
@@ -55,9 +56,8 @@ void CsvRows::OnRowEnd(int, void* rows) {
 
 absl::Status CsvRows::ParseLine() {
   if (position_ == buffer_.size()) {
-    buffer_.resize(kCsvReadBytes);
-    const auto got = source_(buffer_.data(), buffer_.size());
-    buffer_.resize(got.value_or(0));
+    buffer_.clear();
+    const auto got = AppendRead(&buffer_, kCsvReadBytes, source_);
     position_ = 0;
     if (!got.ok()) return got.status();
   }

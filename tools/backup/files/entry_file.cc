@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
+#include "common/append_read.h"
 #include "common/crc32c.h"
 #include "common/status_macros.h"
 #include "common/units.h"
@@ -77,10 +78,11 @@ absl::Status EntryReader::Fill(size_t bytes) {
     bytes_.erase(0, at_);
     at_ = 0;
     const size_t before = bytes_.size();
-    bytes_.resize(before + kReadBytes);
-    WHALE_ASSIGN_OR_RETURN(const size_t count,
-                           file_.Read(bytes_.data() + before, kReadBytes));
-    bytes_.resize(before + count);
+    WHALE_ASSIGN_OR_RETURN(
+        const size_t count,
+        AppendRead(&bytes_, kReadBytes, [&](char* to, size_t most_bytes) {
+          return file_.Read(to, most_bytes);
+        }));
     if (count == 0) return absl::OkStatus();
     found_.crc32c = ExtendCrc32c(found_.crc32c, bytes_.data() + before, count);
     found_.bytes += count;
