@@ -11,7 +11,7 @@ export NODE_PATH=$counters/../../../build/redis_clients/sentinel/node_modules
 build_counters() {
   "$counters/../lint.sh" "$counters"/*.{go,php,rb} || fail "a client fails its language's check"
   [[ -d $NODE_PATH/redis && -d $NODE_PATH/ioredis ]] ||
-    npm install --silent --no-audit --no-fund --prefix "${NODE_PATH%/*}" redis@5 ioredis@5 ||
+    npm install --silent --no-audit --no-fund --prefix "${NODE_PATH%/*}" redis@6 ioredis@6 ||
     fail "npm cannot install the clients"
   GO111MODULE=off GOPATH=/usr/share/gocode go build -o "${work:?}/go_redis" "$counters/go_redis.go" ||
     fail "go-redis does not compile"

@@ -5,7 +5,7 @@
 #   restarts.sh WHALE [CLIENT...]
 #
 # counters.sh has the clients.
-# Needs `deploy/install_packages.sh --redis-clients`, and Node.js 20 with npm.
+# Needs `deploy/install_packages.sh --redis-clients`, and Node.js 26 with npm.
 set -euo pipefail
 [[ $# -gt 0 ]] || { echo "usage: $0 WHALE [CLIENT...]" >&2 && exit 2; }
 whale=$(realpath "$1")

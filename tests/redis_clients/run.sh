@@ -7,7 +7,7 @@
 #
 #   run.sh WHALE [CLIENT...]
 #
-# Needs `deploy/install_packages.sh --redis-clients`, and Node.js 20 with npm.
+# Needs `deploy/install_packages.sh --redis-clients`, and Node.js 26 with npm.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 readonly here
@@ -27,8 +27,8 @@ install_node_clients() {
   export NODE_PATH=$here/../../build/redis_clients/node_modules
   [[ -d $NODE_PATH/redis && -d $NODE_PATH/redlock ]] ||
     npm install --silent --no-audit --no-fund --prefix "$NODE_PATH/.." \
-      redis@5 ioredis@5 express@5 express-rate-limit@8 rate-limit-redis@4 \
-      express-session@1 connect-redis@9 rate-limiter-flexible@7 redlock@4
+      redis@6 ioredis@6 express@5 express-rate-limit@8 rate-limit-redis@6 \
+      express-session@1 connect-redis@11 rate-limiter-flexible@11 redlock@4
 }
 node_program() {
   install_node_clients

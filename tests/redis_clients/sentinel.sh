@@ -6,7 +6,7 @@
 #   sentinel.sh WHALE
 #
 # counters.sh has the clients.
-# Needs root, etcd, `deploy/install_packages.sh --redis-clients`, and Node.js 20 with npm.
+# Needs root, etcd, `deploy/install_packages.sh --redis-clients`, and Node.js 26 with npm.
 coordinators=host1:7400,host2:7400,host3:7400
 # shellcheck disable=SC2034
 names=(- host1 host2 host3)
