@@ -3,7 +3,9 @@
 "use strict";
 const assert = require("node:assert/strict");
 const {once} = require("node:events");
-const {RedisStore: SessionStore} = require("connect-redis");
+// It has an entry only for `import`, which does not search NODE_PATH.
+const {RedisStore: SessionStore} =
+    require(`${process.env.NODE_PATH}/connect-redis/dist/connect-redis.js`);
 const express = require("express");
 const {rateLimit} = require("express-rate-limit");
 const session = require("express-session");

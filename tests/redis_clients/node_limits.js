@@ -11,7 +11,7 @@ async function limit(clients) {
   const refused = results.filter((result) => result.status === "rejected");
   assert.equal(refused.length, clients.length - 7);
   assert.ok(refused.every(({reason}) => reason.msBeforeNext > 0));
-  const limiter = new RateLimiterRedis({storeClient: clients[0]});
+  const limiter = new RateLimiterRedis({storeClient: clients[0], points: 7, duration: 600});
   assert.equal((await limiter.get("user")).consumedPoints, clients.length);
 }
 

@@ -52,7 +52,7 @@ SENTINELS=127.0.0.1:6381,127.0.0.1:6382,127.0.0.1:6383 kill_in_turn "${COUNTERS[
 echo "On three hosts:"
 "$deploy/make_access.sh" "$work/access" host1 host2 host3 >/dev/null || fail "no certificates"
 CA=$work/access/ca.pem TOKEN=$(<"$work/access/read-write.token")
-export CA TOKEN WHALE_SHARDS=$SHARDS
+export CA TOKEN
 localize() { sed "s|/etc/whale|$work/access|; s|/var/lib/whale|$work/$1/whale|" "$deploy/example/$2"; }
 for host in 1 2 3; do
   localize $host host$host.toml >"$work/$host/whale.toml"
