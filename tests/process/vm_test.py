@@ -123,13 +123,14 @@ class VmTest(unittest.TestCase):
 
     def test_the_monitor_is_private_and_obeyed(self):
         path = self.directory / "monitor"
-        run = self.start(qemu=["-qmp", f"unix:{path},server=on,wait=off"])
+        # QEMU 7.2 sometimes aborts if it quits during a migration, which each checkpoint is.
+        run = self.start("--interval", "10m", qemu=["-qmp", f"unix:{path},server=on,wait=off"])
         self.assertEqual(os.stat(path).st_mode & 0o777, 0o600)
         with socket.socket(socket.AF_UNIX) as monitor:
             monitor.connect(str(path))
             for command in "qmp_capabilities", "quit":
                 monitor.sendall(json.dumps({"execute": command}).encode())
-            self.assertEqual(run.wait(), 0)
+            self.assertEqual(run.wait(), 0, run.errors.read_text())
 
     def start_with_monitor(self, *flags, qemu=()):
         path = self.directory / "operator"
