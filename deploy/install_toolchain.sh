@@ -38,6 +38,8 @@ install_on() { # root
   create "$1$PREFIX/cmake" "cmake=$CMAKE"
   # GCC would prefer conda's headers of an old glibc, and put its own directory into each program.
   rm -rf "$1$PREFIX/gcc/$machine-conda-linux-gnu/sysroot" "$1$PREFIX"/gcc/lib/gcc/*/*/specs
+  # CMake would offer the libraries that it runs on to the projects that it builds.
+  rm -rf "$1$PREFIX"/cmake/{include,lib/{*.so,*.a,cmake,pkgconfig}}
   for name in cc c++ gcc g++; do
     printf '#!/bin/sh\nexec %s --sysroot=/ "$@"\n' "$PREFIX/gcc/bin/$machine-conda-linux-gnu-$name" |
       install /dev/stdin "$bin/$name"
