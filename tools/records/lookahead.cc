@@ -1,14 +1,12 @@
 #include "tools/records/lookahead.h"
 
+#include "common/append_read.h"
 #include "common/status_macros.h"
 
 namespace whale::tools {
 
 absl::Status Lookahead::ReadMore() {
-  const size_t had = bytes_.size();
-  bytes_.resize(kMaxBytes);
-  const auto got = source_(bytes_.data() + had, kMaxBytes - had);
-  bytes_.resize(had + got.value_or(0));
+  const auto got = AppendRead(&bytes_, kMaxBytes - bytes_.size(), source_);
   if (!got.ok()) return got.status();
   is_complete_ = *got == 0;
   return absl::OkStatus();
