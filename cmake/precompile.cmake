@@ -55,7 +55,7 @@ function(whale_use_precompiled target)
     "$<$<CXX_COMPILER_ID:Clang>:SHELL:-Xclang -fno-validate-pch>")
   get_target_property(sources ${target} SOURCES)
   foreach(source IN LISTS sources)
-    get_property(level SOURCE ${source} TARGET_DIRECTORY ${target} PROPERTY WHALE_LEVEL_FLAGS)
+    get_property(level SOURCE ${source} TARGET_DIRECTORY ${target} PROPERTY COMPILE_OPTIONS)
     whale_precompile(header ${name} ${level})
     set_source_files_properties(${source} TARGET_DIRECTORY ${target} PROPERTIES
       COMPILE_OPTIONS "${level};-include;${header}" OBJECT_DEPENDS ${header}.gch)
@@ -64,6 +64,6 @@ function(whale_use_precompiled target)
   endforeach()
 endfunction()
 
-# A compiler is faster with its heap in huge pages.
+# Clang is faster with its heap in huge pages.
 set(whale_huge_pages env GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
 list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER ${whale_huge_pages})
