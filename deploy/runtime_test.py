@@ -36,6 +36,10 @@ class RuntimeTest(unittest.TestCase):
     def test_no_library_can_call_a_private_copy_of_a_template(self):
         self.assert_none("--defined-only", re.compile(r"^(?!operator ).*::.*\(").search)
 
+    def test_no_timed_wait_goes_by_the_wall_clock(self):
+        self.assert_none("--undefined-only", re.compile(
+            r"^(pthread_cond_timedwait|sem_timedwait|absl::.*With(Timeout|Deadline))\b").search)
+
     def test_modules_with_grpc_share_its_allocator_and_preloads_leave_it_alone(self):
         for file in (file for file in FILES if file.endswith(".so")):
             is_shared = any(map(ALLOCATION.match, symbols(file, "--dynamic")))

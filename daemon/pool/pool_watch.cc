@@ -15,47 +15,38 @@ PoolWatch::PoolWatch(const pmem::PoolFile* file,
                      std::function<void()> on_deleted)
     : file_(file),
       on_deleted_(std::move(on_deleted)),
-      thread_([this] { Run(); }) {}
+      has_memory_(!file->memory_path().empty()),
+      thread_(absl::Seconds(1), [this] { Look(); }) {}
 
-void PoolWatch::Stop() {
-  if (!thread_.joinable()) return;
-  stop_.Notify();
-  thread_.join();
-}
-
-void PoolWatch::Run() {
+void PoolWatch::Look() {
   using Kind = pmem::FilePlace::Kind;
-  Kind before = Kind::kUnchanged;
-  bool has_memory = !file_->memory_path().empty();
-  while (!stop_.WaitForNotificationWithTimeout(absl::Seconds(1))) {
-    const pmem::FilePlace place =
-        pmem::LocateFile(file_->image_fd(), file_->path());
-    if (place.kind == Kind::kDeleted) {
-      Log(LogLevel::kError,
-          "the pool file was deleted or replaced, so writes are no longer "
-          "durable; the server stops",
-          {{"path", file_->path()}});
-      is_deleted_ = true;
-      on_deleted_();
-      return;
-    }
-    if (place.kind == Kind::kMoved && before != Kind::kMoved) {
-      Log(LogLevel::kWarning,
-          "the pool file is no longer at its path, so the next start will not "
-          "find it; move it back, or give its new directory as --dir",
-          {{"path", file_->path()}, {"now", place.new_path}});
-    }
-    before = place.kind;
-    if (has_memory &&
-        pmem::LocateFile(file_->fd(), file_->memory_path()).kind !=
-            Kind::kUnchanged) {
-      has_memory = false;
-      Log(LogLevel::kWarning,
-          "the pool's memory was removed from /dev/shm, so a crash of this "
-          "process now acts like a power loss; restart the server, and run it "
-          "as a system user (logind's RemoveIPC)" WHALE_RESTART_CONDITION,
-          {{"path", file_->memory_path()}});
-    }
+  if (is_deleted_) return;
+  const pmem::FilePlace place =
+      pmem::LocateFile(file_->image_fd(), file_->path());
+  if (place.kind == Kind::kDeleted) {
+    Log(LogLevel::kError,
+        "the pool file was deleted or replaced, so writes are no longer "
+        "durable; the server stops",
+        {{"path", file_->path()}});
+    is_deleted_ = true;
+    on_deleted_();
+    return;
+  }
+  if (place.kind == Kind::kMoved && last_kind_ != Kind::kMoved) {
+    Log(LogLevel::kWarning,
+        "the pool file is no longer at its path, so the next start will not "
+        "find it; move it back, or give its new directory as --dir",
+        {{"path", file_->path()}, {"now", place.new_path}});
+  }
+  last_kind_ = place.kind;
+  if (has_memory_ && pmem::LocateFile(file_->fd(), file_->memory_path()).kind !=
+                         Kind::kUnchanged) {
+    has_memory_ = false;
+    Log(LogLevel::kWarning,
+        "the pool's memory was removed from /dev/shm, so a crash of this "
+        "process now acts like a power loss; restart the server, and run it "
+        "as a system user (logind's RemoveIPC)" WHALE_RESTART_CONDITION,
+        {{"path", file_->memory_path()}});
   }
 }
 
