@@ -32,7 +32,8 @@ class PoolFit {
   Fit Of(uint32_t server, uint32_t more = 0) const;
   // Returns true if the server is a member of the shard, or has slots for it
   // beside the replicas that are still to leave. Else two servers that swap
-  // shards could wait for each other.
+  // shards could wait for each other. A pool that is kept for the shard cannot
+  // receive it.
   bool CanReceive(uint32_t server, const proto::StoredShard& shard) const;
   // Errors: kFailedPrecondition: the server's planned and leaving replicas do
   // not fit.
@@ -45,7 +46,7 @@ class PoolFit {
   struct Pool {
     uint32_t slots = 0;
     uint32_t planned = 0;
-    uint32_t leaving = 0;
+    uint32_t leaving = 0;  // also kept logs
   };
 
   Fit FitOf(const Pool& pool, uint32_t replicas) const;

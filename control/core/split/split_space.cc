@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/restart_advice.h"
+#include "control/core/state/shard_plan.h"
 #include "logstore/pool_shares.h"
 #include "proto/shard_counts.h"
 
@@ -62,7 +63,7 @@ absl::Status SplitSpace::Check(const proto::StoredState& state,
   std::vector<uint64_t> needed;
   for (const proto::StoredShard& shard : state.shards()) {
     if (!Contains(shard.placed(), server) &&
-        !Contains(shard.members(), server)) {
+        !Contains(shard.members(), server) && !IsPoolKept(shard, server)) {
       continue;
     }
     widths.push_back(counts.Width(shard.shard()));
