@@ -25,13 +25,15 @@ namespace whale::volume {
 namespace {
 
 // The file has these texts, then kOtherSettings further fields. A zero byte
-// ends each field.
+// ends each field. The path of a token file follows only if there is one,
+// because a standby of the last release may start this release's module, and
+// that release does not know the field.
 auto TextSettings(Settings& settings) {
   ClientOptions& client = settings.client;
-  return std::array{
-      &settings.volume.name, &settings.pool_path, &client.fabric,
-      &client.verbs,         &client.tls_ca_file, &client.tls_certificate_file,
-      &client.tls_key_file,  &client.token,       &client.token_file};
+  return std::array{&settings.volume.name, &settings.pool_path,
+                    &client.fabric,        &client.verbs,
+                    &client.tls_ca_file,   &client.tls_certificate_file,
+                    &client.tls_key_file,  &client.token};
 }
 constexpr size_t kOtherSettings = 6;
 
@@ -47,13 +49,18 @@ std::string SettingsText(Settings& settings) {
   fields.push_back(absl::StrCat(settings.volume.owner));
   const std::optional<uint64_t>& replaces = settings.volume.replaces;
   fields.push_back(replaces ? absl::StrCat(*replaces) : "");
+  if (!settings.client.token_file.empty()) {
+    fields.push_back(settings.client.token_file);
+  }
   return absl::StrJoin(fields, std::string(1, '\0'));
 }
 
 bool ParseSettings(const std::string& text, Settings* settings) {
   const std::vector<std::string> fields = absl::StrSplit(text, '\0');
   const auto texts = TextSettings(*settings);
-  if (fields.size() != texts.size() + kOtherSettings) return false;
+  const size_t required = texts.size() + kOtherSettings;
+  if (fields.size() < required) return false;
+  if (fields.size() > required) settings->client.token_file = fields[required];
   auto field = fields.begin();
   for (std::string* setting : texts) *setting = *field++;
   settings->client.coordinators = absl::StrSplit(field[0], ',');
