@@ -22,9 +22,10 @@ def command(*words):
 
 
 class MemoryTest(TestCase):
-    def start(self, buffer_bytes):
+    def start(self, buffer_bytes, *flags):
         self.cluster = self.serving_cluster(shards=1)
-        self.cluster.start_gateway(GATEWAY, "--buffer-bytes", buffer_bytes, "--timeout", "60s")
+        self.cluster.start_gateway(GATEWAY, "--buffer-bytes", buffer_bytes, "--timeout", "60s",
+                                   *flags)
 
     def connect(self):
         connection = self.enterContext(
@@ -74,6 +75,16 @@ class MemoryTest(TestCase):
         self.assertIn("has stopped in the middle", self.cluster.log(f"gateway-{GATEWAY}"))
         self.assertEqual(self.ask(pausing, b"EXEC\r\n", 2), b"*1\r\n+OK\r\n")
         self.assertEqual(self.ask(idle, b"PING\r\n"), b"+PONG\r\n")
+
+    def test_client_that_reads_no_replies_does_not_hold_up_writers(self):
+        self.start("16MiB", "--stall-timeout", "1h")
+        writer, frozen = self.connect(), self.connect()
+        self.assertEqual(self.ask(writer, command(b"SET", b"key", VALUE)), b"+OK\r\n")
+        long_set = command(b"SET", b"long", bytes(4 << 20))
+        frozen[0].sendall(command(b"GET", b"key") * 100 + long_set)
+        # The gateway may get to the first of these before it has read all of the frozen client.
+        for _ in range(3):
+            self.assertEqual(self.ask(writer, long_set), b"+OK\r\n")
 
 
 if __name__ == "__main__":
