@@ -2,14 +2,14 @@
 # Prints how many jobs may run at once, by the cores, the available memory, and the limits
 # of this process's cgroups. That is at least 1.
 #
-#   deploy/jobs.sh                  compilers: one for each core and 1,200 MiB
+#   deploy/jobs.sh                  compilers: one for each core and 2,000 MiB
 #   deploy/jobs.sh PER_CORE MIB     other jobs
 set -euo pipefail
 if [[ $# -gt 0 && ! $* =~ ^[1-9][0-9]*\ [1-9][0-9]*$ ]]; then
   sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//p}' "$0" >&2
   exit 2
 fi
-readonly PER_CORE=${1-1} JOB_BYTES=$((${2-1200} << 20)) ROOT=${WHALE_TEST_ROOT-}
+readonly PER_CORE=${1-1} JOB_BYTES=$((${2-2000} << 20)) ROOT=${WHALE_TEST_ROOT-}
 count=$((PER_CORE * $(nproc)))
 
 at_most() { count=$(($1 < count ? $1 : count)); }
