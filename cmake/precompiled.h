@@ -1,6 +1,9 @@
 // The system headers that take most of the time to compile. Builds precompile
 // them (precompile.cmake). The linter and the preset
 // `dev` do not, so they find a missing include.
+//
+// GCC instantiates the templates that these headers use once more in each unit.
+// So a header belongs here only if most units need it.
 #include <algorithm>
 #include <array>
 #include <atomic>
@@ -32,7 +35,6 @@
 #include "google/protobuf/generated_enum_reflection.h"
 #include "google/protobuf/message.h"
 #include "grpcpp/grpcpp.h"
-#include "nlohmann/json.hpp"
 #include "proto/control.pb.h"
 #include "proto/directives.pb.h"
 #include "proto/stored.pb.h"
