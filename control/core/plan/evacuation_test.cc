@@ -1,6 +1,7 @@
 #include "control/core/plan/evacuation.h"
 
 #include <cstdint>
+#include <initializer_list>
 #include <map>
 #include <optional>
 #include <string>
@@ -87,6 +88,25 @@ TEST_F(EvacuationTest, MovesNoReplicaOfOtherServers) {
 TEST_F(EvacuationTest, SpreadsItsOwn) {
   EXPECT_EQ(Ask(PlanDrain, 1), "OK");
   EXPECT_EQ(Replicas(), (ByServer{{2, 4}, {3, 4}, {4, 2}, {5, 2}}));
+}
+
+TEST_F(EvacuationTest, IsRefusedIfOnlyKeptPoolsCouldTakeAReplica) {
+  const auto drain_beside = [&](std::initializer_list<uint32_t> kept) {
+    cluster_.Settle();
+    const auto plan = [&](uint32_t id, proto::StoredState* state) {
+      for (const uint32_t server : kept) {
+        state->mutable_shards(2)->add_kept_logs()->set_server_id(server);
+      }
+      proto::ServerRequest request;
+      request.set_server_id(id);
+      return PlanDrain(request, state);
+    };
+    return cluster_.Ask(plan, 1U).status().ToString();
+  };
+  EXPECT_THAT(drain_beside({4, 5}), HasSubstr("is kept for shard 2"));
+  EXPECT_EQ(drain_beside({5}), "OK");
+  EXPECT_THAT(cluster_.stored_shard(2).placed(),
+              ::testing::UnorderedElementsAre(2, 3, 4));
 }
 
 TEST_F(EvacuationTest, DeadServerGetsNothingOnceTheLeaderKnows) {

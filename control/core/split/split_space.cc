@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/restart_advice.h"
+#include "control/core/plan/capacity.h"
 #include "control/core/state/shard_plan.h"
 #include "logstore/pool_shares.h"
 #include "proto/shard_counts.h"
@@ -61,6 +62,7 @@ absl::Status SplitSpace::Check(const proto::StoredState& state,
   auto slots = static_cast<uint32_t>(known->report.pool_segments());
   std::vector<double> widths;
   std::vector<uint64_t> needed;
+  std::vector<uint64_t> written;  // by kept logs
   for (const proto::StoredShard& shard : state.shards()) {
     if (!Contains(shard.placed(), server) &&
         !Contains(shard.members(), server) && !IsPoolKept(shard, server)) {
@@ -69,6 +71,7 @@ absl::Status SplitSpace::Check(const proto::StoredState& state,
     widths.push_back(counts.Width(shard.shard()));
     needed.push_back(SlotsNeeded(state, shard, live_bytes_[shard.shard()],
                                  kMaxPercentOfGiver));
+    written.push_back(SlotsOfKeptLog(state, cluster_.registry, shard, server));
     // The area of a later shard takes a slot.
     if (shard.shard() >= known->report.shard_count() && slots > 0) --slots;
   }
@@ -78,8 +81,8 @@ absl::Status SplitSpace::Check(const proto::StoredState& state,
   const std::vector<uint32_t> after = logstore::ShareSlots(slots, widths);
   uint64_t left = slots;
   for (size_t i = 0; i < needed.size(); ++i) {
-    const uint64_t kept =
-        std::max<uint64_t>(after[i], std::min<uint64_t>(needed[i], before[i]));
+    const uint64_t kept = std::max<uint64_t>(
+        {after[i], std::min<uint64_t>(needed[i], before[i]), written[i]});
     left -= std::min(left, kept);
   }
   const uint64_t available = std::min<uint64_t>(left, after.back());
