@@ -3,6 +3,9 @@
 
 # Some packages define these for their users, and GCC refuses a header that was made without them.
 set(whale_package_macros -DGTEST_HAS_PTHREAD=1 -DNOMINMAX)
+if(whale_protobuf_mode STREQUAL CONFIG) # libraries that are newer than Debian's
+  list(APPEND whale_package_macros -pthread -DPROTOBUF_USE_DLLS -DGTEST_LINKED_AS_SHARED_LIBRARY=1)
+endif()
 
 # Compiles cmake/NAME.h with the further flags, unless that is done already. Sets `result` to the
 # file that a source must include to get it.
