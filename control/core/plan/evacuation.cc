@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <ranges>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -12,7 +11,6 @@
 #include "common/status_macros.h"
 #include "control/core/plan/balance.h"
 #include "control/core/state/server_list.h"
-#include "control/core/state/shard_plan.h"
 #include "control/core/view/dead_servers.h"
 #include "proto/refusal.h"
 
@@ -43,19 +41,6 @@ bool OnlyAddsServers(const proto::StoredState& now,
   return after.size() > before.size() && std::ranges::includes(after, before);
 }
 
-// Evacuation takes a kept pool as the last choice, and that move would wait.
-absl::Status CheckNoMoveToKeptPool(const proto::StoredState& now,
-                                   const proto::StoredState& plan) {
-  for (const auto& [before, after] :
-       std::views::zip(now.shards(), plan.shards())) {
-    for (const uint32_t server : after.placed()) {
-      if (Contains(before.placed(), server)) continue;
-      WHALE_RETURN_IF_ERROR(CheckKeepsNoLog(after, server));
-    }
-  }
-  return absl::OkStatus();
-}
-
 }  // namespace
 
 absl::Status CompletePlan(const ClusterView& cluster,
@@ -73,7 +58,7 @@ absl::Status CompletePlan(const ClusterView& cluster,
   WHALE_RETURN_IF_ERROR(CheckNoneMayRegister(cluster, dead));
   EvacuateAround(dead, plan);
   const std::optional<uint32_t> left = ShardToEvacuate(cluster.wanted, *plan);
-  if (!left) return CheckNoMoveToKeptPool(cluster.wanted, *plan);
+  if (!left) return absl::OkStatus();
   return proto::Refuse(
       proto::REFUSAL_SERVER_UNREACHABLE, "no running server can take shard ",
       *left, ": start the unreachable ",

@@ -15,9 +15,8 @@ namespace whale::control {
 // Completes `plan` if it puts servers of `cluster.wanted` into service, or
 // takes them out. A server that has not started yet may get a leaving one's
 // replicas, and an unreachable one gets none. Errors, after which `plan` is of
-// no use: kFailedPrecondition: only unreachable servers or kept pools could
-// take a replica; kUnavailable: a new leader does not know yet which servers
-// are unreachable.
+// no use: kFailedPrecondition: only unreachable servers could take a replica;
+// kUnavailable: a new leader does not know yet which are.
 absl::Status CompletePlan(const ClusterView& cluster, proto::StoredState* plan);
 
 }  // namespace whale::control

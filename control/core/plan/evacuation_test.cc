@@ -1,7 +1,6 @@
 #include "control/core/plan/evacuation.h"
 
 #include <cstdint>
-#include <initializer_list>
 #include <map>
 #include <optional>
 #include <string>
@@ -90,22 +89,20 @@ TEST_F(EvacuationTest, SpreadsItsOwn) {
   EXPECT_EQ(Replicas(), (ByServer{{2, 4}, {3, 4}, {4, 2}, {5, 2}}));
 }
 
-TEST_F(EvacuationTest, IsRefusedIfOnlyKeptPoolsCouldTakeAReplica) {
-  const auto drain_beside = [&](std::initializer_list<uint32_t> kept) {
-    cluster_.Settle();
-    const auto plan = [&](uint32_t id, proto::StoredState* state) {
-      for (const uint32_t server : kept) {
-        state->mutable_shards(2)->add_kept_logs()->set_server_id(server);
-      }
-      proto::ServerRequest request;
-      request.set_server_id(id);
-      return PlanDrain(request, state);
-    };
-    return cluster_.Ask(plan, 1U).status().ToString();
+TEST_F(EvacuationTest, ShardThatWaitsForAKeptPoolHoldsNoOtherShardBack) {
+  cluster_.Settle();
+  const auto drain = [](uint32_t id, proto::StoredState* state) {
+    state->mutable_shards(1)->add_kept_logs()->set_server_id(5);
+    for (const uint32_t server : {4, 5}) {
+      state->mutable_shards(2)->add_kept_logs()->set_server_id(server);
+    }
+    proto::ServerRequest request;
+    request.set_server_id(id);
+    return PlanDrain(request, state);
   };
-  EXPECT_THAT(drain_beside({4, 5}), HasSubstr("is kept for shard 2"));
-  EXPECT_EQ(drain_beside({5}), "OK");
-  EXPECT_THAT(cluster_.stored_shard(2).placed(),
+  ASSERT_EQ(cluster_.Ask(drain, 1U).status(), absl::OkStatus());
+  EXPECT_EQ(Replicas().count(1), 0U);
+  EXPECT_THAT(cluster_.stored_shard(1).placed(),
               ::testing::UnorderedElementsAre(2, 3, 4));
 }
 
