@@ -78,7 +78,7 @@ class Costs {
       std::vector<double> times(request.at("times").get<size_t>());
       std::generate(times.begin(), times.end(),
                     trials.at(request.at("trial").get<std::string>()));
-      std::cout << nlohmann::json(times) << std::endl;
+      std::cout << nlohmann::json(times) << '\n' << std::flush;
     }
   }
 

@@ -29,8 +29,8 @@ bool IsRootWithAccessToAll() {
 
 // A sticky directory is shared, so its owner has no claim to the files in it.
 bool IsOfAnotherUser(int fd, struct stat* info) {
-  return IsRootWithAccessToAll() && fstat(fd, info) == 0 && info->st_uid != 0 &&
-         (info->st_mode & S_ISVTX) == 0;
+  return fd >= 0 && IsRootWithAccessToAll() && fstat(fd, info) == 0 &&
+         info->st_uid != 0 && (info->st_mode & S_ISVTX) == 0;
 }
 
 FileDescriptor OpenParentOf(const std::filesystem::path& path) {
@@ -56,7 +56,7 @@ void GiveToDirectoryOwner(int fd, const std::string& path) {
   struct stat created {};
   struct stat named {};
   // The path may have led to another directory when the file was created.
-  if (fstat(fd, &created) == 0 &&
+  if (parent.valid() && fstat(fd, &created) == 0 &&
       fstatat(parent.get(), name.c_str(), &named, AT_SYMLINK_NOFOLLOW) == 0 &&
       created.st_dev == named.st_dev && created.st_ino == named.st_ino) {
     GiveToOwnerOf(parent.get(), fd);

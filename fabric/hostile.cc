@@ -321,6 +321,7 @@ size_t HostileFabric::Poll(std::span<Event> events) {
   handed_out_.clear();
   Advance();
   std::vector<ConnectionId> order;
+  order.reserve(connections_.size());
   for (const auto& [id, c] : connections_) order.push_back(id);
   std::shuffle(order.begin(), order.end(), prng_);
   size_t count = 0;

@@ -74,6 +74,7 @@ void WritePauses::Write(size_t shard) {
           if (*running) Write(shard);
         });
       });
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the client owns it
 }
 
 // ------------------------------------------------------------------- faults

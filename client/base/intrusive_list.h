@@ -14,6 +14,7 @@
 namespace whale::client {
 
 template <typename Tag>
+// NOLINTNEXTLINE(bugprone-crtp-constructor-accessibility): only a tag
 struct ListNode {
   ListNode* previous = nullptr;
   ListNode* next = nullptr;

@@ -105,7 +105,7 @@ whale_status CheckOtherGrpc(Message* why) {
     link_map* ours = nullptr;
   } search = {why};
   if (void* const ours = dlopen(WHALE_GRPC_LIBRARY, RTLD_LAZY | RTLD_NOLOAD)) {
-    dlinfo(ours, RTLD_DI_LINKMAP, &search.ours);
+    dlinfo(ours, RTLD_DI_LINKMAP, static_cast<void*>(&search.ours));
     dlclose(ours);
   }
   const auto visit = [](dl_phdr_info* library, size_t, void* data) -> int {

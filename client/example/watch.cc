@@ -12,7 +12,7 @@ absl::Status Run(whale::Client& client) {
   whale::Watch watch(&client, {.prefix = "config/"});
   if (absl::Status started = watch.Start(); !started.ok()) return started;
   // A cache would read the present keys now: after Start, it misses nothing.
-  std::cout << "watching" << std::endl;
+  std::cout << "watching" << '\n' << std::flush;
   while (true) {
     const auto news = watch.Next(absl::Seconds(1));
     if (!news.ok()) return news.status();  // changes may be missing
@@ -20,7 +20,8 @@ absl::Status Run(whale::Client& client) {
     for (const whale::Change& change : news->changes) {
       if (change.key == "config/stop") return absl::OkStatus();
       std::cout << change.key << " = " << change.value.value_or("(deleted)")
-                << std::endl;
+                << '\n'
+                << std::flush;
     }
   }
 }

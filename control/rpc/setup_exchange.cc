@@ -76,6 +76,7 @@ class SetupInbox {
   std::vector<std::shared_ptr<SetupCall>> ForgetAll() {
     const std::lock_guard lock(mutex_);
     std::vector<std::shared_ptr<SetupCall>> all;
+    all.reserve(calls_.size());
     for (auto& [id, call] : calls_) all.push_back(std::move(call));
     calls_.clear();
     return all;

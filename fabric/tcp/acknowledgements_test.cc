@@ -28,6 +28,7 @@ class AcknowledgementsTest : public ::testing::Test {
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     socklen_t length = sizeof(address);
     auto* const any = reinterpret_cast<sockaddr*>(&address);
+    ASSERT_TRUE(listener.valid());
     ASSERT_EQ(bind(listener.get(), any, length), 0);
     ASSERT_EQ(listen(listener.get(), 1), 0);
     ASSERT_EQ(getsockname(listener.get(), any, &length), 0);

@@ -39,6 +39,7 @@ bool SecondFaults::PutAll(const std::string& prefix, uint64_t count,
   const std::string value(value_bytes, 'b');
   uint64_t ended = 0;
   bool all_succeed = true;
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the client owns it
   for (uint64_t i = 0; i < count; ++i) {
     const std::string key = absl::StrCat(prefix, i);
     client_->Submit({.type = client::OperationType::kPut,

@@ -86,7 +86,8 @@ int main(int argc, char** argv) {
   REQUIRE(shared_bytes == (int64_t)sizeof(*links) * hosts * hosts,
           "`Link` differs from that of packets.py");
   for (int host = 0; host < hosts; ++host) {
-    devices[host] = (struct pollfd){atoi(argv[host + 2]), POLLIN, 0};
+    devices[host] =
+        (struct pollfd){(int)strtol(argv[host + 2], NULL, 10), POLLIN, 0};
   }
   srand48(NowUs());
   prctl(PR_SET_TIMERSLACK, 1);

@@ -22,7 +22,8 @@ class SkipPrinter : public testing::EmptyTestEventListener {
       if (part.skipped()) reason = part.message();
     }
     std::cout << "skipped: " << test.test_suite_name() << "." << test.name()
-              << ": " << reason << std::endl;
+              << ": " << reason << '\n'
+              << std::flush;
   }
 };
 

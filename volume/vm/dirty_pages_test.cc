@@ -24,6 +24,7 @@ std::unique_ptr<GuestMemory> NewMemory() {
 
 void ExpectExactlyTheWrittenPages(const GuestMemory& memory,
                                   DirtyPages* dirty) {
+  // NOLINTNEXTLINE(bugprone-random-generator-seed): repeatable
   std::mt19937 random(1);
   for (const int writes : {0, 1, 1500, 0, 30}) {
     std::set<uint64_t> written;

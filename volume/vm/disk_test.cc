@@ -16,6 +16,7 @@ namespace {
 constexpr uint64_t kBytes = 5 * kPageBytes + 512;
 
 TEST(Disk, ReadsAllWritesButStoresOnlyTheSealedOnes) {
+  // NOLINTNEXTLINE(bugprone-random-generator-seed): repeatable
   std::mt19937 random(1);
   FakeStore store;
   Disk disk(&store, kBytes);

@@ -75,6 +75,7 @@ Checkpoint Change(std::mt19937& random, State* state, DiskChanges* disk) {
 }
 
 TEST(Image, ResumesWithAllOfACheckpointOrNothingOfIt) {
+  // NOLINTNEXTLINE(bugprone-random-generator-seed): repeatable
   std::mt19937 random(1);
   FakeStore store;
   Format(&store);

@@ -30,8 +30,8 @@ It replies to each line of JSON on standard input with one line.
 )";
 
 void Reply(const Json& reply) {
-  std::cout << reply.dump(-1, ' ', true, Json::error_handler_t::replace)
-            << std::endl;
+  std::cout << reply.dump(-1, ' ', true, Json::error_handler_t::replace) << '\n'
+            << std::flush;
 }
 
 absl::Status RunOnce(const Json& run, Load& load) {

@@ -56,7 +56,8 @@ absl::StatusOr<TlsContext> LoadTls(const std::string& directory) {
 absl::StatusOr<FileDescriptor> Listen(uint16_t port) {
   FileDescriptor listener(socket(AF_INET, SOCK_STREAM, 0));
   const sockaddr_in address = Loopback(port);
-  if (setsockopt(listener.get(), SOL_SOCKET, SO_REUSEADDR, &kOn, sizeof(kOn)) !=
+  if (!listener.valid() ||
+      setsockopt(listener.get(), SOL_SOCKET, SO_REUSEADDR, &kOn, sizeof(kOn)) !=
           0 ||
       bind(listener.get(), reinterpret_cast<const sockaddr*>(&address),
            sizeof(address)) != 0 ||

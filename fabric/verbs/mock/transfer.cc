@@ -84,6 +84,7 @@ bool Reaches(const Pair& from, const Pair& to) {
 
 bool Permits(uint32_t domain, const ibv_sge& range, unsigned access) {
   if (range.length == 0) return true;
+  // NOLINTNEXTLINE(clang-analyzer-core.FixedAddressDereference): mapped there
   const auto& regions = TheNetwork().regions;
   const Region& region = regions[range.lkey % regions.size()];
   const RegionInfo& info = region.info;

@@ -59,6 +59,7 @@ static void Mount(void) {
 // The kernel forgets what it has cached of a disk that nobody has open.
 static void Check(int client) {
   Need(umount("/disk") == 0, "umount");
+  // NOLINTNEXTLINE(bugprone-command-processor): a constant command
   const int status = system("e2fsck -fn /dev/vda >/fsck.log 2>&1");
   Mount();
   const long stored = Stored();
@@ -105,7 +106,9 @@ int main(void) {
   const struct sockaddr_in address = {.sin_family = AF_INET,
                                       .sin_port = htons(kPort)};
   const int listener = socket(AF_INET, SOCK_STREAM, 0);
-  Need(bind(listener, (const struct sockaddr*)&address, sizeof address) == 0 &&
+  Need(listener >= 0 &&
+           bind(listener, (const struct sockaddr*)&address, sizeof address) ==
+               0 &&
            listen(listener, kClients) == 0,
        "listen");
   puts("counter: ready");

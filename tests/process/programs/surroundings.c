@@ -39,8 +39,10 @@ int open(const char* path, int flags, ...) {
   va_list more;
   va_start(more, flags);
   const int creates = (flags & O_CREAT) || (flags & O_TMPFILE) == O_TMPFILE;
+  // NOLINTBEGIN(clang-analyzer-security.VAList): it misses C23's va_start
   const mode_t mode = creates ? va_arg(more, mode_t) : 0;
   va_end(more);
+  // NOLINTEND(clang-analyzer-security.VAList)
   if (strstr(path, "/access/") != NULL && Fails("files", EIO)) return -1;
   return (int)syscall(SYS_openat, AT_FDCWD, path, flags, mode);
 }
