@@ -106,8 +106,12 @@ def analyze(unit: Unit, exempt: exemptions.Exemptions, build: Path,
     flags = unit.flags + sorted({f"-iquote{(ROOT / file).parent}" for file in unit.files})
     flags += ["-w", "-Xclang", "-analyzer-config", "-Xclang",
               TEST_ANALYSIS if unit.is_test else PRODUCT_ANALYSIS]
+    is_c = tree.language(unit.files[0]) == "c"
+    if is_c:
+        # Headers stand before the source, whose own definition comes too late for them.
+        flags.append("-D_GNU_SOURCE=")
     with tempfile.TemporaryDirectory(prefix="whale-lint.") as directory:
-        main = Path(directory, "unit.c" if tree.language(unit.files[0]) == "c" else "unit.cc")
+        main = Path(directory, "unit.c" if is_c else "unit.cc")
         main.write_text("".join(line + "\n" for line, _, _ in lines))
         entry = cache_entry(main, flags, unit, build)
         if entry.exists():

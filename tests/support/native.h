@@ -2,10 +2,6 @@
 #ifndef WHALE_TESTS_SUPPORT_NATIVE_H_
 #define WHALE_TESTS_SUPPORT_NATIVE_H_
 
-#ifndef _GNU_SOURCE
-#define _GNU_SOURCE  // for ppoll
-#endif
-
 #include <fcntl.h>
 #include <poll.h>
 #include <stdint.h>
