@@ -20,6 +20,7 @@
 #include "client/core/core.h"
 #include "client/sdk/map_pool.h"
 #include "client/sdk/refresher.h"
+#include "control/rpc/async_cluster_client.h"
 #include "control/rpc/cluster_client.h"
 #include "fabric/fabric.h"
 

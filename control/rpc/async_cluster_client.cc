@@ -1,7 +1,7 @@
+#include "control/rpc/async_cluster_client.h"
+
 #include <system_error>
 #include <utility>
-
-#include "control/rpc/cluster_client.h"
 
 namespace whale::control {
 
@@ -73,23 +73,6 @@ void AsyncClusterClient::GetTicket(
   others_.Add([this, request = std::move(request), timeout,
                done = std::move(done)]() mutable {
     done(client_->GetTicket(request, timeout));
-  });
-}
-
-void AsyncClusterClient::GetStatus(
-    absl::Duration timeout,
-    absl::AnyInvocable<void(absl::StatusOr<proto::ClusterStatus>)> done) {
-  others_.Add([this, timeout, done = std::move(done)]() mutable {
-    done(client_->GetStatus(timeout));
-  });
-}
-
-void AsyncClusterClient::SetPolicy(
-    proto::SetPolicyRequest request, absl::Duration timeout,
-    absl::AnyInvocable<void(absl::StatusOr<proto::AdminReply>)> done) {
-  others_.Add([this, request = std::move(request), timeout,
-               done = std::move(done)]() mutable {
-    done(client_->SetPolicy(request, timeout));
   });
 }
 
