@@ -43,9 +43,8 @@ class Landing {
   // call it again. REQUIRES: the shard has no role.
   void Unpin();
 
-  // READs of epoch cells that can be in flight: for each other member, one of
-  // EpochConfirm, and after those, two of PeerLeases.
-  static constexpr size_t kEpochSlots = 3 * logstore::kMaxBackups;
+  // READs of epoch cells that can be in flight: two for each other member.
+  static constexpr size_t kEpochSlots = 2 * logstore::kMaxBackups;
 
   // A pair of cells each.
   std::byte* commit_cells() const { return base_; }
