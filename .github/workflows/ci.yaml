@@ -20,15 +20,15 @@ jobs:
       options: --privileged --init --shm-size=12g
     steps:
       - run: apt-get update && apt-get install -y bzip2 ca-certificates git
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: deploy/install_toolchain.sh
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       # Each change passes the gate. All stages run weekly, on request, and for a release.
@@ -42,7 +42,7 @@ jobs:
           sed -i 's/^Types: deb$/& deb-src/' /etc/apt/sources.list.d/debian.sources
           apt-get update
       - run: deploy/release.sh && test ! -e build/dist/DO_NOT_DISTRIBUTE
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: whale
           path: build/dist
@@ -57,13 +57,13 @@ jobs:
       options: --privileged --init --shm-size=12g
     steps:
       - run: apt-get update && apt-get install -y bzip2 ca-certificates git
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: deploy/install_toolchain.sh
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       - run: deploy/quickstart.sh
@@ -73,7 +73,7 @@ jobs:
           apt-get update
       - run: deploy/release.sh && test ! -e build/dist/DO_NOT_DISTRIBUTE
       - run: tests/install/archive.sh build/dist/*.tar.gz
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: whale-arm64
           path: build/dist
@@ -84,8 +84,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/checkout@v7
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: sudo env "PATH=$PATH" deploy/install_toolchain.sh
