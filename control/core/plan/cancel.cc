@@ -80,7 +80,6 @@ void KeepInService(const std::set<uint32_t>& servers, proto::StoredState* state,
 
 absl::StatusOr<std::string> PlanCancel(const proto::CancelPlanRequest&,
                                        proto::StoredState* state) {
-  WHALE_RETURN_IF_ERROR(CheckUpgradeHasEnded(*state, "canceling a plan"));
   std::vector<std::string> lines;
   std::vector<std::string> continuing;
   std::set<uint32_t> returned;

@@ -228,18 +228,6 @@ TEST_F(Controllers, RefusalsDifferInTheirReasons) {
             proto::REFUSAL_WRONG_PLACEMENT);
 }
 
-TEST(ControllersInAnUpgrade, WaitForItsEnd) {
-  proto::StoredState state;
-  state.set_cluster_version(20);
-  state.add_servers()->set_server_id(1);
-  for (const absl::Status& status :
-       {CheckGuard({.revision = 1}, state),
-        PlanStartMaintenance(Server(1), &state).status(),
-        PlanCancel({}, &state).status()}) {
-    EXPECT_EQ(proto::RefusalOf(status), proto::REFUSAL_UPGRADE_UNFINISHED);
-  }
-}
-
 TEST_F(Controllers, MoveFromBeforeTheUpgradeIsNotDenied) {
   AddAbsentServers();
   ASSERT_TRUE(Ask("MoveShard", PlanMoveShard, MoveOf(3, 4)).ok());

@@ -3,8 +3,6 @@
 #include <algorithm>
 
 #include "common/check.h"
-#include "common/status_macros.h"
-#include "common/version.h"
 #include "control/core/state/shard_plan.h"
 #include "proto/refusal.h"
 
@@ -45,21 +43,10 @@ void NotePlanChange(const proto::StoredState& before,
                     proto::StoredState* plan) {
   if (plan->SerializeAsString() == before.SerializeAsString()) return;
   RaisePlanRevision(plan);
-  // A coordinator of version 20 would not clear the record when a move ends.
-  if (plan->cluster_version() < kVersion21) return;
   for (int s = 0; s < std::min(before.shards_size(), plan->shards_size());
        ++s) {
     NotePlacedBefore(before.shards(s), plan->mutable_shards(s));
   }
-}
-
-absl::Status CheckUpgradeHasEnded(const proto::StoredState& state,
-                                  const char* feature) {
-  if (state.cluster_version() >= kVersion21) return absl::OkStatus();
-  return proto::Refuse(proto::REFUSAL_UPGRADE_UNFINISHED, feature,
-                       " needs cluster version ", kVersion21,
-                       ", and this cluster has ", state.cluster_version(),
-                       ": end the upgrade with `whale admin raise-version`");
 }
 
 std::optional<proto::AdminReply> ReplyToRetry(const PlanGuard& guard,
@@ -80,7 +67,6 @@ std::optional<proto::AdminReply> ReplyToRetry(const PlanGuard& guard,
 absl::Status CheckGuard(const PlanGuard& guard,
                         const proto::StoredState& state) {
   WHALE_CHECK(guard.revision != 0);
-  WHALE_RETURN_IF_ERROR(CheckUpgradeHasEnded(state, "a required revision"));
   if (guard.revision == PlanRevisionOf(state)) return absl::OkStatus();
   return proto::Refuse(
       proto::REFUSAL_PLAN_CHANGED, "the request is for revision ",

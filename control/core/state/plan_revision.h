@@ -46,11 +46,6 @@ void RaisePlanRevision(proto::StoredState* state);
 // where its replicas move.
 void NotePlanChange(const proto::StoredState& before, proto::StoredState* plan);
 
-// Coordinators of version 20 would ignore `feature`, and may still lead in a
-// cluster of that version. Errors: kFailedPrecondition.
-absl::Status CheckUpgradeHasEnded(const proto::StoredState& state,
-                                  const char* feature);
-
 // These three REQUIRE: guard.revision != 0.
 // Returns the reply to a retry; none: the request is not known as accepted.
 std::optional<proto::AdminReply> ReplyToRetry(const PlanGuard& guard,

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "common/check.h"
-#include "common/version.h"
 #include "proto/log_floors.h"
 #include "proto/wire.h"
 
@@ -92,11 +91,9 @@ bool RecordTokens(const AcceptedTokens& accepted, StateWriter* state) {
   if (revokes) {
     next->set_last_revoked_key(next->ticket_keys().rbegin()->number());
   }
-  // The first list has the tokens that the cluster began with. And a server of
-  // version 20 would ignore a floor.
+  // The first list has the tokens that the cluster began with.
   const bool newcomers_get_floors =
-      (!next->tokens().empty() || next->token_generation() != 0) &&
-      next->cluster_version() >= kVersion21;
+      !next->tokens().empty() || next->token_generation() != 0;
   const uint32_t generation =
       std::min(next->token_generation() + 1, wire::kMaxTokenGeneration);
   std::map<uint64_t, uint32_t> generations = {{kNoToken, 0}};
