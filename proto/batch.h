@@ -38,8 +38,6 @@ struct BatchEntry {
 };
 static_assert(sizeof(BatchEntry) == 16);
 
-// Release 0.20.0 refuses more. From version 21 on, only the bytes count.
-inline constexpr size_t kMaxBatchEntriesAt20 = 4096;
 // A batch and each of its entries count with kBatchOverheadBytes. So the limit
 // holds for the request and for the log.
 inline constexpr size_t kMaxBatchBytes = kMaxValueBytes;

@@ -1,7 +1,6 @@
 // What a page of a list tells about the type of each value.
 //
 // It fits into ListedKey::flags, so it takes no space and needs no request.
-// Clients of 0.20.0 ignore those flags, and its servers set none.
 //
 // Thread-safety: pure functions.
 #ifndef WHALE_PROTO_LISTED_TYPE_H_
@@ -14,8 +13,8 @@
 
 namespace whale::wire {
 
-// The value is not typed. An entry with neither this nor kListedTyped does not
-// tell its type.
+// The value is not typed. A gateway of release 0.21.0 asks for the head of a
+// key that has neither this flag nor kListedTyped.
 inline constexpr uint16_t kListedPlain = 8;
 
 // Of a typed value. The high byte is its first byte (see CollectionType), or 0.

@@ -142,17 +142,12 @@ TEST_F(BatchesTest, ErrorsNameTheirCause) {
   EXPECT_TRUE(absl::IsNotFound(Get("a").status()));
 }
 
-TEST_F(BatchesTest, OnlyBytesLimitABatchFromVersion21On) {
+TEST_F(BatchesTest, OnlyBytesLimitABatch) {
   setup_.segment_bytes = 4 << 20;
-  setup_.server_versions = kOnlyVersion20;
   Form(1, setup_);
   std::vector<std::string> keys(20'000);
   for (size_t i = 0; i < keys.size(); ++i) keys[i] = std::to_string(i);
   const BatchRequest batch = Puts(keys, "v");
-  EXPECT_THAT(std::string(Commit(batch).status.message()),
-              HasSubstr("the limit is 4096 until the cluster has version 21"));
-  setup_.server_versions = kReleaseVersions;
-  Form(1, setup_);
   ASSERT_EQ(Commit(batch).status, absl::OkStatus());
   ExpectEverywhere(keys.back(), "v");
   RestartAll();

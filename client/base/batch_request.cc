@@ -5,7 +5,6 @@
 #include "absl/strings/str_cat.h"
 #include "common/printable.h"
 #include "common/units.h"
-#include "common/version.h"
 #include "logstore/record.h"
 #include "proto/wire.h"
 
@@ -74,26 +73,17 @@ absl::Status BatchRequest::status() const {
 
 absl::Status CheckKeysOfBatch(std::string_view batch,
                               const KeyPlacement& placement,
-                              uint32_t cluster_version,
                               std::string_view* any_key) {
   std::string_view first;
   std::string_view stranger;
   std::vector<std::string_view> written;
-  size_t entries = 0;
   wire::ForEachEntry(batch, [&](const wire::BatchEntry& entry,
                                 std::string_view key, std::string_view) {
-    ++entries;
     if (first.empty()) first = key;
     if (stranger.empty() && !placement.SameGroup(first, key)) stranger = key;
     if (!wire::IsCondition(entry.kind)) written.push_back(key);
   });
   *any_key = first;
-  if (entries > wire::kMaxBatchEntriesAt20 && cluster_version < kVersion21) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "the batch has ", entries, " conditions and writes; the limit is ",
-        wire::kMaxBatchEntriesAt20,
-        " until the cluster has version 21, so split it"));
-  }
   if (!stranger.empty()) {
     return absl::InvalidArgumentError(absl::StrCat(
         "the keys ", QuotedInput(first), " and ", QuotedInput(stranger),

@@ -54,7 +54,6 @@ class BatchRequest {
 // REQUIRES: `batch` is well formed and not empty.
 absl::Status CheckKeysOfBatch(std::string_view batch,
                               const KeyPlacement& placement,
-                              uint32_t cluster_version,
                               std::string_view* any_key);
 
 }  // namespace whale::client

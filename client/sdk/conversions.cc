@@ -15,7 +15,6 @@
 namespace whale::client {
 namespace {
 
-static_assert(kMaxBatchEntries == wire::kMaxBatchEntriesAt20);
 static_assert(kMaxBatchBytes == wire::kMaxBatchBytes);
 static_assert(kMaxPieces == wire::kMaxPieces);
 static_assert(kMemoryHeaderBytes == fabric::kGuardBytes);

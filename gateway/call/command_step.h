@@ -23,8 +23,7 @@ inline constexpr std::string_view kGroupsRefused =
 inline constexpr std::string_view kSizeRefused =
     "CROSSSLOT this is too large to be atomic; nothing was written. It may "
     "read 64 MiB and write 4 MiB, counting each key that it reads or writes "
-    "with 64 more bytes. Below cluster version 21, it may also have only 4096 "
-    "reads and writes. Send less at a time, or send it without MULTI (in "
+    "with 64 more bytes. Send less at a time, or send it without MULTI (in "
     "redis-py, use pipeline(transaction=False)). The gateway's --cross-group "
     "allow runs it without atomicity";
 inline constexpr std::string_view kAllKeysRefused =

@@ -80,7 +80,7 @@ TEST_F(HeadsTest, QuestionsFetchNoValueAcrossGroupsOrInAnotherDatabase) {
   EXPECT_EQ(fetched_values(), 0);
 }
 
-TEST_F(HeadsTest, ScanAsksForTypesOnlyIfTheListHasNone) {
+TEST_F(HeadsTest, ScanTakesTypesFromTheList) {
   const auto expect_types = [this] {
     for (const auto& [type, keys] : {std::pair("string", "*1\r\n$5\r\nlarge"),
                                      {"HASH", "*1\r\n$4\r\nhash"},
@@ -102,9 +102,6 @@ TEST_F(HeadsTest, ScanAsksForTypesOnlyIfTheListHasNone) {
   Fill();
   expect_types();
   EXPECT_EQ(store_.gets, 0);
-  store_.lists_types = false;
-  expect_types();
-  EXPECT_GT(store_.heads, 0);
   EXPECT_EQ(fetched_values(), 0);
 }
 

@@ -12,7 +12,6 @@
 #include "absl/strings/ascii.h"
 #include "common/check.h"
 #include "common/units.h"
-#include "gateway/call/fanout.h"
 #include "gateway/draft/draft.h"
 #include "gateway/lua/script_scans.h"
 #include "gateway/protocol/command.h"
@@ -110,52 +109,11 @@ void FinishWithKeys(Call& call, std::optional<uint64_t> cursor,
   call.Finish();
 }
 
-// The end of SCAN with TYPE at a server of 0.20.0, whose lists have no types.
-class TypeFilter final : public Fanout {
- public:
-  using Fanout::Fanout;
-
-  void Start(std::vector<std::string> keys, const std::string& type,
-             uint64_t cursor) {
-    keys_ = std::move(keys);
-    type_ = type;
-    ForEach(
-        keys_.size(),
-        [this](size_t i) {
-          call_.store().Head(keys_[i], OnHead([this, i](const Entry& head) {
-                               if (head.exists() && head.type_name() == type_) {
-                                 found_.push_back(keys_[i]);
-                               }
-                             }));
-        },
-        [this, cursor] { FinishWithKeys(call_, cursor, found_); },
-        kMaxHeadsInFlight);
-  }
-
- private:
-  // Heads take little memory, so a whole page needs only one round trip.
-  static constexpr size_t kMaxHeadsInFlight = 1024;
-
-  std::vector<std::string> keys_;
-  std::string type_;
-  std::vector<std::string> found_;
-};
-
 struct SearchOptions {
   std::string_view pattern = "*";
   bool is_scan = false;             // the reply has one page and a cursor
   std::optional<std::string> type;  // in lower case
 };
-
-void FinishSearch(Call& call, const SearchOptions& search, uint64_t cursor,
-                  std::vector<std::string> keys, bool needs_heads) {
-  if (needs_heads) {
-    return std::make_shared<TypeFilter>(&call)->Start(std::move(keys),
-                                                      *search.type, cursor);
-  }
-  FinishWithKeys(call, search.is_scan ? std::optional(cursor) : std::nullopt,
-                 keys);
-}
 
 void StartSearch(Call& call, ListOptions options, const SearchOptions& search) {
   if (search.pattern.size() > kMaxPatternBytes) {
@@ -164,40 +122,35 @@ void StartSearch(Call& call, ListOptions options, const SearchOptions& search) {
   options.prefix = PrefixOf(search.pattern);
   // Most patterns are a prefix and a star, which is faster to match as such.
   const bool is_prefix = search.pattern.substr(options.prefix.size()) == "*";
-  const PageTaker take = [&call, search, prefix = options.prefix, is_prefix,
-                          pattern = Glob(search.pattern), bytes = size_t{0},
-                          keys = std::vector<std::string>(),
-                          needs_heads = false](KeyPage& page) mutable {
-    const size_t before = bytes + keys.size() * sizeof(std::string);
-    WHALE_CHECK(!search.type || page.types.size() == page.keys.size());
-    for (size_t i = 0; i < page.keys.size(); ++i) {
-      if (search.type && page.types[i].empty()) {
-        needs_heads = true;
-      } else if (search.type && page.types[i] != *search.type) {
-        continue;
-      }
-      std::string& key = page.keys[i].key;
-      if (is_prefix ? key.starts_with(prefix) : pattern.Matches(key)) {
-        bytes += keys.emplace_back(std::move(key)).size();
-      }
-    }
-    if (bytes > kMostKeyBytes) {
-      call.FinishWithError(
-          "ERR the keys have more than 64 MiB together; use SCAN");
-      return false;
-    }
-    const size_t added = bytes + keys.size() * sizeof(std::string) - before;
-    if (call.draft() == nullptr && !call.Hold(added)) {
-      call.Defer();
-      return false;
-    }
-    const std::optional<uint64_t> cursor =
-        page.cursor.empty() ? 0 : ScanCursorTo(page.cursor);
-    if (!page.cursor.empty() && (!search.is_scan || !cursor)) return true;
-    FinishSearch(call, search, cursor.value_or(0), std::move(keys),
-                 needs_heads);
-    return false;
-  };
+  const PageTaker take =
+      [&call, search, prefix = options.prefix, is_prefix,
+       pattern = Glob(search.pattern), bytes = size_t{0},
+       keys = std::vector<std::string>()](KeyPage& page) mutable {
+        const size_t before = bytes + keys.size() * sizeof(std::string);
+        WHALE_CHECK(!search.type || page.types.size() == page.keys.size());
+        for (size_t i = 0; i < page.keys.size(); ++i) {
+          if (search.type && page.types[i] != *search.type) continue;
+          std::string& key = page.keys[i].key;
+          if (is_prefix ? key.starts_with(prefix) : pattern.Matches(key)) {
+            bytes += keys.emplace_back(std::move(key)).size();
+          }
+        }
+        if (bytes > kMostKeyBytes) {
+          call.FinishWithError(
+              "ERR the keys have more than 64 MiB together; use SCAN");
+          return false;
+        }
+        const size_t added = bytes + keys.size() * sizeof(std::string) - before;
+        if (call.draft() == nullptr && !call.Hold(added)) {
+          call.Defer();
+          return false;
+        }
+        const std::optional<uint64_t> cursor =
+            page.cursor.empty() ? 0 : ScanCursorTo(page.cursor);
+        if (!page.cursor.empty() && (!search.is_scan || !cursor)) return true;
+        FinishWithKeys(call, search.is_scan ? cursor : std::nullopt, keys);
+        return false;
+      };
   if (!search.is_scan) return WalkOnce(call, options, take);
   Walk(call, call.database(), std::move(options), take);
 }

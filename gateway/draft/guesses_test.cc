@@ -100,12 +100,7 @@ TEST_F(GuessesTest, LoopEndsAtAnAbsentKeyAndWritesNoGuess) {
 }
 
 TEST_F(GuessesTest, KeysThatOnlyAGuessHasWantedBreakNoLimit) {
-  store_.max_entries = 40;
   for (int i = 1; i <= 20; ++i) Set(absl::StrCat("k", i), "v");
-  EXPECT_EQ(Eval("local i = 1 while redis.call('get', 'k' .. i) do i = i + 1 "
-                 "end return i"),
-            ":21\r\n");
-  store_.max_entries = 4096;
   for (int i = 21; i <= 90; ++i)
     Set(absl::StrCat("k", i), std::string(1 << 20, 'v'));
   EXPECT_EQ(Eval("local i = 1 while redis.call('get', 'k' .. i) == 'v' do "
@@ -114,7 +109,6 @@ TEST_F(GuessesTest, KeysThatOnlyAGuessHasWantedBreakNoLimit) {
 }
 
 TEST_F(GuessesTest, KeysThatOnlyAGuessHasWantedBreakNoLimitAfterAConflict) {
-  store_.max_entries = 4096;
   Set("first", "1");
   for (int i = 1; i <= 120; ++i)
     Set(absl::StrCat("k", i), std::string(i <= 20 ? 1 : 1 << 20, 'v'));

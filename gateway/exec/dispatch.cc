@@ -22,7 +22,7 @@ void Dispatch(Call& call) {
     // several times as much. Only a draft refuses too many keys.
     if (command.across == &MGetReads::Read &&
         call.owner().keyspace().placement().shards == 1 &&
-        call.size() <= call.owner().keyspace().cluster().max_batch_entries()) {
+        call.size() <= kMaxKeysOfStep) {
       return MGetReads::ReadAtomically(call, &RunAtomically);
     }
     if (call.state().key_hashes.size() > 1 &&

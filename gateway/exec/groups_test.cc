@@ -298,13 +298,13 @@ TEST_F(GroupsTest, ScriptMayDeclareAKeyThatItNeverUses) {
 }
 
 TEST_F(GroupsTest, AboveTheLimitsOfABatchIsAsAcrossGroups) {
-  store_.max_entries = kMaxBatchEntries;
   const std::string half(kMaxValueBytes / 2, 'v');
   EXPECT_EQ(Do({"mset", "a", half, "b", half}), "+OK\r\n");
   EXPECT_EQ(Exec({"append a x", "append b x"}),
             "*2\r\n:2097153\r\n:2097153\r\n");
   std::vector<std::string> exists = {"exists", "a"};
-  for (int i = 0; i < 5000; ++i) exists.push_back(absl::StrCat(i));
+  const std::string long_key(1000, 'k');
+  for (int i = 0; i < 5000; ++i) exists.push_back(absl::StrCat(i, long_key));
   EXPECT_EQ(Do(exists), ":1\r\n");
   EXPECT_EQ(facts_.cross_group_commands, 3U);
 
@@ -313,7 +313,8 @@ TEST_F(GroupsTest, AboveTheLimitsOfABatchIsAsAcrossGroups) {
   Say("watch a");
   EXPECT_THAT(Exec({"append a x", "append b x"}), StartsWith(kLimits));
   EXPECT_THAT(
-      Do({"eval", "for i = 1, 5000 do redis.pcall('set', i, i) end", "0"}),
+      Do({"eval", "for i = 1, 5000 do redis.pcall('set', i .. ARGV[1], i) end",
+          "0", long_key}),
       StartsWith(kLimits));
   facts_.refuses_cross_group = true;
   EXPECT_THAT(Do({"mset", "a", half, "b", half}), StartsWith("-CROSSSLOT"));

@@ -90,7 +90,7 @@ void KeyQueues::Rehash(size_t buckets) {
 void KeyQueues::Join(Step& step) {
   const auto& keys = step.plan.keys;
   const bool joins_all = step.plan.may_write && !step.spans_groups &&
-                         keys.size() <= step.max_entries &&
+                         keys.size() <= kMaxKeysOfStep &&
                          std::ranges::any_of(keys, [](const auto& key) {
                            return key.second != KeyUse::kNothing;
                          });

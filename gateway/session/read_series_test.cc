@@ -152,7 +152,8 @@ TEST_F(ReadSeriesTest, LongMGetHasTheLimitsOfADraft) {
   EXPECT_THAT(Do(mget), testing::StartsWith("-CROSSSLOT this is too large"));
   mget.resize(500);
   EXPECT_THAT(Do(mget), testing::StartsWith("*499\r\n"));
-  store_.max_entries = 400;
+  mget.resize(2 + kMaxKeysOfStep);
+  for (size_t i = 1; i < mget.size(); ++i) mget[i] = absl::StrCat("absent", i);
   EXPECT_THAT(Do(mget), testing::StartsWith("-CROSSSLOT this is too large"));
 }
 

@@ -109,10 +109,9 @@ TEST_F(ReplayTest, SetsOfAGroupShareABatchAndKeepOrderAndReplies) {
 
 TEST_F(ReplayTest, SetsBeyondOneBatchTakeAFew) {
   store_.groups = {.shards = 1};
-  store_.max_entries = kMaxBatchEntries;
   std::vector<std::string> sets(4200);
   for (size_t i = 0; i < sets.size(); ++i)
-    sets[i] = absl::StrCat("set k", i, " v");
+    sets[i] = absl::StrCat("set k", i, " ", std::string(1000, 'v'));
   EXPECT_EQ(std::ranges::count(Exec(sets), '+'), 4200);
   EXPECT_EQ(store_.values.size(), 4200u);
   EXPECT_EQ(store_.batches, 5);

@@ -12,14 +12,12 @@
 namespace whale::gateway {
 
 struct KeyPage : ListResult {
-  // For each key of a store's page: as TYPE replies it, or empty if the server
-  // has not told it.
+  // For each key of a store's page: as TYPE replies it.
   std::vector<std::string_view> types = {};
 };
 
 inline std::string_view TypeNameOf(const wire::ListedKey& listed) {
-  if ((listed.flags & wire::kListedPlain) != 0) return "string";
-  if ((listed.flags & wire::kListedTyped) == 0) return {};
+  if ((listed.flags & wire::kListedTyped) == 0) return "string";
   const char first = wire::FirstByteOf(listed);
   return TypeNameOf(std::string_view(&first, 1));
 }
