@@ -89,10 +89,8 @@ bool Completions::OnNotice(Connection& c, const ibv_wc& wc,
   const uint32_t immediate = be32toh(wc.imm_data);
   Event event;
   event.connection = c.id;
-  const bool is_write = c.write_mark == 0
-                            ? wc.opcode == IBV_WC_RECV_RDMA_WITH_IMM
-                            : (wc.wc_flags & IBV_WC_WITH_IMM) != 0 &&
-                                  (immediate & kWriteMark) != 0;
+  const bool is_write =
+      (wc.wc_flags & IBV_WC_WITH_IMM) != 0 && (immediate & kWriteMark) != 0;
   const bool spends_credit =
       is_write || ((wc.wc_flags & IBV_WC_WITH_IMM) != 0 &&
                    NoticeKindOf(immediate) == NoticeKind::kMessage);
@@ -105,7 +103,7 @@ bool Completions::OnNotice(Connection& c, const ibv_wc& wc,
     ++c.held;
     debts_->ReleaseBuffer(c, buffer, /*counts=*/true);
     event.kind = EventKind::kReceivedImm;
-    event.immediate = immediate & ~c.write_mark;
+    event.immediate = immediate & ~kWriteMark;
     event.length_bytes = wc.byte_len;
     events_->Push(event, out);
     return true;
@@ -271,9 +269,9 @@ SetupMessage Completions::MakeSetup(SetupKind kind, const Connection& c) const {
   message.kind = kind;
   message.packet_sequence = c.packet_sequence;
   message.credits = static_cast<uint16_t>(options_->credits);
-  message.flush_capabilities = static_cast<uint16_t>(
-      EncodeFlushCapabilities(nic_->adapter()->flush()) |
-      SetupMessage::kProbesPath | SetupMessage::kMarksWrites);
+  message.flush_capabilities =
+      static_cast<uint16_t>(EncodeFlushCapabilities(nic_->adapter()->flush()) |
+                            SetupMessage::kMarksWrites);
   if (c.stream != nullptr && kind == SetupKind::kAccept) {
     message.kind = SetupKind::kAcceptSender;
     message.credits = static_cast<uint16_t>(c.stream->slots().slot_bytes() /

@@ -8,7 +8,7 @@ Debts::Debts(const VerbsOptions* options, Connections* connections)
     : options_(options), connections_(connections) {}
 
 bool Debts::TakeCredits(Connection& c, uint32_t taken) {
-  const uint32_t back = (taken - c.peer_taken) & (kWriteMark - 1);
+  const uint32_t back = (taken - c.peer_taken) & kTakenMask;
   if (back > c.peer.credits - c.credits) return false;
   c.credits += back;
   c.peer_taken = taken;

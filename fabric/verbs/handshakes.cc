@@ -196,9 +196,6 @@ absl::Status Handshakes::ConnectToPeer(Connection& c) {
   c.credits = c.stream == nullptr && c.append_bytes == 0 ? c.peer.credits : 0;
   // A stream carries no messages.
   c.awaits_probe = c.stream == nullptr && c.append_bytes == 0;
-  if ((c.peer.flush_capabilities & SetupMessage::kMarksWrites) != 0) {
-    c.write_mark = kWriteMark;
-  }
   c.flush = ChooseFlush(nic_->adapter()->flush(),
                         DecodeFlushCapabilities(c.peer.flush_capabilities));
   if (c.flush.impossible) {

@@ -24,13 +24,12 @@ struct FlushRange {
 };
 static_assert(sizeof(FlushRange) == 24);
 
-// If both ends have SetupMessage::kMarksWrites, this bit is set in the
-// immediates of WRITEs, and in no others. Before rdma-core 52, the driver irdma
-// reports a WRITE's immediate and a SEND with the same opcode. For release
-// 0.20.0, the bit is the highest of the count.
+// This bit is set in the immediates of WRITEs, and in no others. Before
+// rdma-core 52, the driver irdma reports a WRITE's immediate and a SEND with
+// the same opcode.
 inline constexpr uint32_t kWriteMark = uint32_t{1} << 29;
 static_assert(kWriteMark > kMaxImmediate);
-inline constexpr uint32_t kTakenMask = (uint32_t{1} << 30) - 1;
+inline constexpr uint32_t kTakenMask = kWriteMark - 1;
 
 constexpr uint32_t EncodeNotice(NoticeKind kind, uint32_t taken) {
   return static_cast<uint32_t>(kind) << 30 | (taken & kTakenMask);
