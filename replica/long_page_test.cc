@@ -249,7 +249,7 @@ TEST_F(LongPageTest, ShortValuesComeWithTheirKeysOnRequest) {
   EXPECT_EQ(seen_["expiring"].ttl.expires_ms, kClusterTimeBeginsMs + 500u);
   EXPECT_EQ(seen_["typed"].listed.flags,
             wire::kListedValue | wire::kListedTyped | 't' << 8);
-  // A client of 0.20.0 would refuse a page with any.
+  // A client that has not asked for values gets none.
   ListAll({.most_bytes = kLongBytes});
   for (const auto& [key, seen] : seen_) {
     EXPECT_EQ(seen.listed.flags & (wire::kListedValue | wire::kListedTtl), 0)

@@ -7,7 +7,7 @@
 // not compiled for it.)
 //
 // The module is loaded at the first call, which may come after an upgrade of
-// the package. So it serves the libraries of all releases from 0.20.0 on: the
+// the package. So it serves the libraries of the last release too: the
 // tables here only grow at their ends, and nothing else changes
 // (tests/releases/interface.py).
 #ifndef WHALE_CLIENT_C_CALLS_H_
@@ -162,7 +162,7 @@ struct Calls {
 };
 
 // The one symbol of the module: whale_module_calls. Returns null if the module
-// is older than the library that asks, or that is older than 0.20.0.
+// is older than the library that asks, or that is older than 0.21.0.
 inline constexpr char kCallsSymbol[] = "whale_module_calls";
 using GetCalls = const Calls*(const char* library_version);
 

@@ -373,7 +373,7 @@ extern "C" const whale::c::Calls* whale_module_calls(
     const char* library_version) {
   // Earlier libraries pass shorter structs, and later ones may have longer
   // tables.
-  const bool is_served = strverscmp(library_version, "0.20.0") >= 0 &&
+  const bool is_served = strverscmp(library_version, "0.21.0") >= 0 &&
                          strverscmp(library_version, WHALE_VERSION) <= 0;
   return is_served ? &whale::c::kCalls : nullptr;
 }

@@ -5,7 +5,7 @@
 // would hold up the garbage collector.
 //
 // A running JVM may load this library after an upgrade of the package, with the
-// classes of an earlier release. So the native methods of 0.20.0 keep their
+// classes of an earlier release. So the native methods of 0.21.0 keep their
 // signatures.
 #include <dlfcn.h>
 #include <jni.h>
@@ -182,12 +182,11 @@ JNIEXPORT void Java_whale_Native_initialize(JNIEnv* env, jclass) {
   native_class = FindClass(env, "whale/Native");
   if (native_class == nullptr) return;
   // A program may bring its own, old copy of the jar. It would connect, and
-  // then fail without a reason at its first get or write.
-  if (env->GetStaticMethodID(native_class, "getWithin",
-                             "(JI[BJ)Lwhale/Entry;") == nullptr) {
+  // then fail without a reason at its first call of a newer method.
+  if (env->GetStaticMethodID(native_class, "head", "(JI[BJ)[J") == nullptr) {
     env->ExceptionClear();
     env->ThrowNew(env->FindClass("java/lang/UnsatisfiedLinkError"),
-                  "this program's whale.jar is from before 0.20.0, and too old "
+                  "this program's whale.jar is from before 0.21.0, and too old "
                   "for libwhale_jni.so; restart it with the whale.jar that is "
                   "installed with that library");
     return;
@@ -234,8 +233,7 @@ JNIEXPORT jobject Java_whale_Native_getWithin(JNIEnv* env, jclass, jlong client,
   return Get(env, client, flags, key, timeout_ms);
 }
 
-// It returns numbers, because the jar of 0.20.0 has no class Head that
-// `initialize` could find.
+// Returns the version, the length, the TTL and whether the value is typed.
 JNIEXPORT jlongArray Java_whale_Native_head(JNIEnv* env, jclass, jlong client,
                                             jint flags, jbyteArray key,
                                             jlong timeout_ms) {

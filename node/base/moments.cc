@@ -51,8 +51,9 @@ replica::Moment Moments::At(int64_t now_ns, const ClusterClock& server) const {
   return {.machine_ns = machine_ns,
           .server_ms = server_ms,
           .earliest_ms = EarlierKnownMs(min_told_ms_ + age_ms, wall_ms),
-          // A primary of 0.20.0 measures an outage up to its server's clock,
-          // which may still be ahead after the others were set back.
+          // The server's clock may still be ahead after the wall clocks were
+          // set back. Backups compare their latest time with the primary's, so
+          // all releases in a shard must count the same clocks.
           .latest_ms = std::max({max_told_ms_ + age_ms, wall_ms, server_ms}),
           .heard_ms = heard_ms_};
 }

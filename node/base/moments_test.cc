@@ -44,7 +44,7 @@ TEST_F(MomentsTest, OneHostConfirmsNoLeapIfThereAreOthers) {
   EXPECT_EQ(Now().heard_ms, kToldMs - 5);
 }
 
-// A coordinator of 0.20.0 tells no range.
+// A coordinator that has just begun tells no range.
 TEST_F(MomentsTest, OwnWallClockCountsWithoutARange) {
   time_.unix_ms -= 900;
   Tell(0, 0);

@@ -89,24 +89,24 @@ class BesideTest(TestCase):
         return self.python(f"os.rename('{new}', '{installed}')" + CONNECT)
 
     def test_running_program_survives_an_upgrade(self):
-        for library, module in ("0.20.0", "0.21.0"), ("1.9.0", "1.10.0"):
+        for library, module in ("0.21.0", "0.22.0"), ("1.9.0", "1.10.0"):
             self.assertEqual(self.connect_after_change(library, module), "works\n")
 
     def test_module_refuses_a_library_whose_tables_it_may_not_have(self):
-        self.assertIn("restart", self.connect_after_change("0.22.0", "0.21.0"))
+        self.assertIn("restart", self.connect_after_change("0.23.0", "0.22.0"))
         self.assertEqual(self.python(
             f"calls = ctypes.CDLL('{LIBRARIES}/whale/client.so').whale_module_calls\n"
             "calls.restype = ctypes.c_void_p\n"
-            "print([bool(calls(library)) for library in (b'0.9.0', b'0.19.0', b'0.20.0')])"),
+            "print([bool(calls(library)) for library in (b'0.9.0', b'0.20.0', b'0.21.0')])"),
             "[False, False, True]\n")
 
-    def test_package_refuses_a_library_from_before_0_20(self):
-        for library in "0.19.0", "0.9.0":
+    def test_package_refuses_a_library_from_before_0_21(self):
+        for library in "0.20.0", "0.9.0":
             (self.directory / "libwhale.so.0").write_bytes(with_release("libwhale.so.0", library))
             refused = run("env", f"LD_LIBRARY_PATH={self.directory}",
                           f"PYTHONPATH={ROOT}/client/python", sys.executable, "-B", "-c",
                           "import whale", code=1)
-            self.assertIn(f"0.20.0 or later, and has found {library}", refused.stderr.decode())
+            self.assertIn(f"0.21.0 or later, and has found {library}", refused.stderr.decode())
 
 
 if __name__ == "__main__":

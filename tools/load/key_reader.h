@@ -3,8 +3,7 @@
 //
 // A walk lists the keys in several lanes side by side
 // (client/readers/list_walk.h). Short values come in the pages of the list. The
-// other values are read by gets, many at a time. So are all values of a server
-// of 0.20.0, whose pages have none.
+// other values are read by gets, many at a time.
 //
 // The sink may block, for example on a pipe. As in BulkClient, that time makes
 // no request fail, and no TTL longer.

@@ -25,9 +25,9 @@ namespace whale::volume {
 namespace {
 
 // The file has these texts, then kOtherSettings further fields. A zero byte
-// ends each field. The path of a token file follows only if there is one,
-// because a standby of the last release may start this release's module, and
-// that release does not know the field.
+// ends each field. The path of a token file comes last. Release 0.21.0 omits it
+// if it is empty, and a standby of that release may start this release's
+// module.
 auto TextSettings(Settings& settings) {
   ClientOptions& client = settings.client;
   return std::array{&settings.volume.name, &settings.pool_path,
@@ -49,9 +49,7 @@ std::string SettingsText(Settings& settings) {
   fields.push_back(absl::StrCat(settings.volume.owner));
   const std::optional<uint64_t>& replaces = settings.volume.replaces;
   fields.push_back(replaces ? absl::StrCat(*replaces) : "");
-  if (!settings.client.token_file.empty()) {
-    fields.push_back(settings.client.token_file);
-  }
+  fields.push_back(settings.client.token_file);
   return absl::StrJoin(fields, std::string(1, '\0'));
 }
 

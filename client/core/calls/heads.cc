@@ -1,11 +1,9 @@
 #include "client/core/calls/heads.h"
 
 #include <string>
-#include <string_view>
 #include <utility>
 
 #include "common/check.h"
-#include "proto/get_bundle.h"
 
 namespace whale::client {
 
@@ -21,13 +19,10 @@ uint32_t HeadCalls::Add(Done&& done) {
   return index;
 }
 
-// A server of 0.20.0 has sent the whole value.
 void HeadCalls::OnValue(uint32_t index, const ValueView& found) {
-  const std::string_view head = found.value.substr(0, wire::kHeadBytes);
-  const auto dropped = static_cast<uint32_t>(found.value.size() - head.size());
-  End(index, {.value = std::string(head),
+  End(index, {.value = std::string(found.value),
               .version = found.version,
-              .omitted_bytes = found.omitted_bytes + dropped,
+              .omitted_bytes = found.omitted_bytes,
               .lifetime_ms = found.lifetime_ms,
               .expires_ms = found.expires_ms,
               .watermark = found.watermark,

@@ -1,4 +1,4 @@
-// Heads at servers that cut values, and at those of 0.20.0, which do not.
+// Heads, whose values a server cuts if they are longer than a head.
 #include <memory>
 #include <string>
 #include <vector>
@@ -64,22 +64,11 @@ TEST_F(HeadsTest, BundleMayHaveCutAndWholeValues) {
   EXPECT_EQ(request.header.flags, wire::kHeadOnly | wire::kBundled);
   Reply(request, Result::kOk, 0,
         Bytes({.value_bytes = 100, .kind = Entry::kCut}) + "12345678" +
-            Bytes({.value_bytes = 10, .kind = Entry::kFound}) + "abcdefghij" +
+            Bytes({.value_bytes = 8, .kind = Entry::kFound}) + "abcdefgh" +
             Bytes({.kind = Entry::kAbsent}));
   EXPECT_EQ(Text(heads[0]), "12345678+92");
-  EXPECT_EQ(Text(heads[1]), "abcdefgh+2");
+  EXPECT_EQ(Text(heads[1]), "abcdefgh+0");
   EXPECT_EQ(Text(heads[2]), "NOT_FOUND");
-}
-
-TEST_F(HeadsTest, ServerThatIgnoresTheFlagGetsSpaceForTheValue) {
-  const auto head = Head("key");
-  Run();
-  ReplyWithLength(TakeOne(), Result::kBufferTooSmall, 100'000);
-  const SentRequest again = TakeOne();
-  ASSERT_TRUE(again.grant.has_value());
-  fabric_.WriteGrant(*again.grant, std::string(100'000, 'v'));
-  ReplyWithLength(again, Result::kOk, 100'000);
-  EXPECT_EQ(Text(head), "vvvvvvvv+99992");
 }
 
 TEST_F(HeadsTest, GetTakesNoCutValue) {
