@@ -29,18 +29,19 @@ struct VersionRange {
 
 // A release speaks its own version and the one before. Release 0.N.0 is the
 // first that speaks version N.
-inline constexpr VersionRange kReleaseVersions = {.oldest = 20, .newest = 21};
+inline constexpr VersionRange kReleaseVersions = {.oldest = 21, .newest = 22};
 
 // Stores and pools are read from this version on, although no program
 // speaks it any more. A stopped cluster raises itself when it opens.
 inline constexpr uint32_t kOldestStoredVersion = 11;
 
-// The version of release 0.21.0 (docs/releases.md).
-inline constexpr uint32_t kVersion21 = 21;
+// The version of release 0.22.0 (docs/releases.md).
+inline constexpr uint32_t kVersion22 = 22;
 
 // Tests of upgrades limit a program to this, so that it acts as the last
 // release.
-inline constexpr VersionRange kOnlyVersion20 = {.oldest = 20, .newest = 20};
+inline constexpr VersionRange kOnlyLastVersion = {
+    .oldest = kReleaseVersions.oldest, .newest = kReleaseVersions.oldest};
 
 // Versions that this process speaks: those of the release, except in tests.
 VersionRange SpokenVersions();
@@ -53,7 +54,7 @@ bool IsReadableVersion(uint32_t version);
 // "version 10", or "versions 10 to 11".
 std::string VersionsText(VersionRange versions);
 
-// "release 0.20.0": the first that speaks `version`.
+// "release 0.21.0": the first that speaks `version`.
 std::string ReleaseText(uint32_t version);
 
 // The name of the cluster as a side of WhyNoCommonVersion.

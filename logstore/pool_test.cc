@@ -255,15 +255,15 @@ TEST(PoolTest, NewPoolCannotRaiseAnyCluster) {
 TEST(PoolTest, RaisedVersionIsKeptAndOldProgramsRefuseThePool) {
   TestPool test;
   EXPECT_EQ(test.pool->version(), kReleaseVersions.oldest);
-  test.pool->FollowCluster({.version = kVersion21});
-  SetSpokenVersions(kOnlyVersion20);
+  test.pool->FollowCluster({.version = kVersion22});
+  SetSpokenVersions(kOnlyLastVersion);
   const auto status = Pool::Open(test.memory.mapping()).status();
   SetSpokenVersions(kReleaseVersions);
   EXPECT_EQ(status.code(), absl::StatusCode::kFailedPrecondition);
   EXPECT_THAT(std::string(status.message()),
               HasSubstr("use a newer release of whale"));
   test.Reopen();
-  EXPECT_EQ(test.pool->version(), kVersion21);
+  EXPECT_EQ(test.pool->version(), kVersion22);
 }
 
 TEST(PoolTest, OldPoolOpensWithoutAChange) {

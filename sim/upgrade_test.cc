@@ -11,7 +11,7 @@
 namespace whale::sim::upgrade_test {
 namespace {
 
-constexpr VersionRange kOld = kOnlyVersion20;
+constexpr VersionRange kOld = kOnlyLastVersion;
 constexpr VersionRange kNew = kReleaseVersions;
 
 class UpgradeTest : public ClusterTest {

@@ -15,7 +15,7 @@ Upgrades::Upgrades(Cluster* cluster, uint64_t seed)
       is_new_(cluster->server_count()) {}
 
 void Upgrades::Start(int64_t duration_ns) {
-  WHALE_CHECK(cluster_->setup().server_versions == kOnlyVersion20);
+  WHALE_CHECK(cluster_->setup().server_versions == kOnlyLastVersion);
   max_pause_ns_ = duration_ns / (std::ssize(is_new_) + 2);
   Plan();
 }
@@ -62,7 +62,7 @@ void Upgrades::Install(size_t index, bool is_new) {
   is_new_[index] = is_new;
   cluster_->world().Trace(absl::StrCat("operator: server ", index + 1,
                                        is_new ? " is upgraded" : " goes back"));
-  cluster_->server(index).Install(is_new ? kReleaseVersions : kOnlyVersion20);
+  cluster_->server(index).Install(is_new ? kReleaseVersions : kOnlyLastVersion);
   const auto down_ns = static_cast<int64_t>(random_.Below(100 * kMillisecond));
   cluster_->StopServer(index, [this, index, down_ns] {
     cluster_->world().After(down_ns,

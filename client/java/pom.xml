@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>whale</groupId>
   <artifactId>whale</artifactId>
-  <version>0.21.0</version>
+  <version>0.22.0</version>
   <packaging>jar</packaging>
   <name>Whale</name>
   <description>The Java client of the Whale key-value store. It needs libwhale_jni.so, which Whale's package installs.</description>

@@ -3,8 +3,8 @@
 
   default_shards_test.py WHALE [TEST...]
 
-With WHALE_LAST_RELEASE, that program of an earlier release forms the existing clusters with its
-defaults. Otherwise flags give them two shards and no key tags.
+Flags give the existing clusters two shards and no key tags. With WHALE_LAST_RELEASE, that
+program of an earlier release forms them.
 """
 import os
 import sys
@@ -16,9 +16,9 @@ from support.case import PORT, WHALE, TestCase  # noqa: E402
 from support.cluster import COORDINATOR, SERVERS, DevCluster, wait_for  # noqa: E402
 
 OLD = os.environ.get("WHALE_LAST_RELEASE", "")
-SHARDS = 3 if OLD else 2
-OLD_SHARDS = [] if OLD else ["--shards", str(SHARDS)]
-OLD_TAGS = [] if OLD else ["--key-tags=false"]
+SHARDS = 2
+OLD_SHARDS = ["--shards", str(SHARDS)]
+OLD_TAGS = ["--key-tags=false"]
 POOL = ["--pool-bytes", "256MiB"]
 KEYS = [f"{{tag}}{i}" for i in range(12)]
 MADE_AGAIN = "the empty pool is made again"

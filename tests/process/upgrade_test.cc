@@ -74,7 +74,7 @@ class Upgrade : public ::testing::Test {
 };
 
 TEST_F(Upgrade, NothingStopsAndNewFormatsWaitForTheOperator) {
-  const uint32_t version = kOnlyVersion20.newest;
+  const uint32_t version = kOnlyLastVersion.newest;
   Load load(&cluster_, {.seed = 31,
                         .clients = 2,
                         .operations = 1'000'000,

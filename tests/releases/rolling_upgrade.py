@@ -198,8 +198,8 @@ class Lifetimes:
     def use(self) -> None:
         for client in self.clients:
             used = self.LONG_SECONDS - client.pttl("lasting") / 1000
-            # The clock of 0.20.0 may be 3 % fast, and a gateway only estimates it.
-            if used > (time.monotonic() - self.began) * 1.03 + 1:
+            # A shard's clock may be 1 % fast, and a gateway only estimates it.
+            if used > (time.monotonic() - self.began) * 1.01 + 1:
                 raise AssertionError(f"a key has lost {used} s of its TTL too early")
             expect_equal("expired keys", [key for key in self.expired if client.get(key)], [])
             self.expired.append(self.expire_key(client))

@@ -25,7 +25,7 @@ WHALE = str(Path(sys.argv.pop(1)).resolve())
 SAMPLES = Path(__file__).resolve().parent / "samples"
 PORT = reserve_ports()
 # Every older cluster raises itself to this version when it opens.
-OLDEST_SPOKEN = 20
+OLDEST_SPOKEN = 21
 # A sample's list has each TTL as it was written, at most so long before the list.
 MAKING_SECONDS = 600
 
@@ -90,14 +90,14 @@ class SamplesTest(unittest.TestCase):
         for key, expiry in expiries(dump.stdout, time.time()).items():
             self.assertAlmostEqual(expiry, listed[key], delta=MAKING_SECONDS, msg=key)
 
-    def open_whole(self, cluster, name, version=OLDEST_SPOKEN):
+    def open_whole(self, cluster, name):
         """Starts the sample's cluster, and compares what it serves with its pools."""
         before = time.time()
         stored = self.dump_pools(cluster.pools()).stdout
         earliest, latest = expiries(stored, before), expiries(stored, time.time())
         cluster.start()
         cluster.wait_until_served_by(1, 2, 3)
-        self.assertEqual(versions(cluster), {version})
+        self.assertEqual(versions(cluster), {OLDEST_SPOKEN})
         before = time.time()
         dump = self.dump(cluster)
         after = time.time()
@@ -164,10 +164,10 @@ class SamplesTest(unittest.TestCase):
             self.assertIn(b"different clusters",
                           self.dump_pools(pools, code=2).stderr)
 
-    def serve(self, name, shards, version=OLDEST_SPOKEN):
+    def serve(self, name, shards):
         cluster = self.unpack(name, shards)
         self.assert_has(self.dump_pools(cluster.pools()), name)
-        self.open_whole(cluster, name, version)
+        self.open_whole(cluster, name)
         # The old backups are continued. A new full one would repeat make_sample.py's value of 3 MB.
         backups = self.work / f"{name}-backup"
         summary = json.loads(cluster.tool("backup", "--json", backups).stdout)
@@ -383,7 +383,7 @@ class SamplesTest(unittest.TestCase):
         self.assertIn(b"a write waits for 2 of 3 disks", cluster.tool("status").stdout)
 
     def test_format21_is_served_after_a_large_batch_and_a_power_loss(self):
-        self.serve_and_restore("format21-majority", version=21)
+        self.serve_and_restore("format21-majority")
 
     def open_store_sample(self):
         """Returns the cluster, and what make_store_sample.py has noted."""
@@ -428,8 +428,8 @@ class SamplesTest(unittest.TestCase):
         cluster.wait_until_served_by(1, 2, 3)
         self.assert_has(self.dump(cluster), "format21-store")
 
-    def serve_and_restore(self, sample, version=OLDEST_SPOKEN):
-        backups = self.serve(sample, shards=1, version=version)
+    def serve_and_restore(self, sample):
+        backups = self.serve(sample, shards=1)
         cluster = self.empty_cluster()
         for number in sample_or_full((3, 4), (1, 2, 3, 4)):
             cluster.tool("restore", backups, "--overwrite", "--backup", number,

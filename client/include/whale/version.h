@@ -7,7 +7,7 @@
 #define WHALE_VERSION_H_
 
 #define WHALE_VERSION_MAJOR 0
-#define WHALE_VERSION_MINOR 21
+#define WHALE_VERSION_MINOR 22
 #define WHALE_VERSION_PATCH 0
 
 // For #if: true in this release and all later ones.

@@ -24,7 +24,7 @@ class ClusterVersion : public ::testing::Test {
  protected:
   ClusterVersion() {
     cluster_.emplace(WithShards(1));
-    cluster().server_versions = kOnlyVersion20;
+    cluster().server_versions = kOnlyLastVersion;
     cluster().Form();
   }
 
