@@ -1,10 +1,10 @@
 #include "daemon/base/crashes.h"
 
-#include <execinfo.h>
 #include <poll.h>
 #include <unistd.h>
 
 #include <array>
+#include <atomic>
 #include <csignal>
 #include <string>
 #include <utility>
@@ -13,6 +13,7 @@
 #include "common/memory_loss.h"
 #include "common/signal_stack.h"
 #include "common/write_all.h"
+#include "daemon/base/backtrace.h"
 #include "daemon/base/version.h"
 
 namespace whale::daemon {
@@ -23,8 +24,8 @@ constexpr std::pair<int, const char*> kCrashSignals[] = {{SIGABRT, "SIGABRT"},
                                                          {SIGILL, "SIGILL"},
                                                          {SIGFPE, "SIGFPE"},
                                                          {SIGBUS, "SIGBUS"}};
-constexpr int kMaxFrames = 40;
 constexpr int kWaitForOutputMs = 1000;
+constexpr int kWaitForReportMs = 3000;
 
 struct Crash {
   struct sigaction earlier_action = {};
@@ -33,8 +34,10 @@ struct Crash {
 };
 std::array<Crash, NSIG> crashes;
 bool (*flush)() = nullptr;
+std::atomic<bool> has_report_begun = false;
+std::atomic<bool> has_report_ended = false;
 
-void ReportCrash(int signal) {
+void WriteCrashReport(int signal) {
   // Writing to a full pipe would keep the process from ending.
   pollfd output{STDERR_FILENO, POLLOUT, 0};
   if ((flush != nullptr && !flush()) ||
@@ -42,14 +45,25 @@ void ReportCrash(int signal) {
     return;
   }
   if (WriteAll(STDERR_FILENO, *crashes[signal].line) != 0) return;
-  std::array<void*, kMaxFrames> frames{};
-  backtrace_symbols_fd(frames.data(), backtrace(frames.data(), kMaxFrames),
-                       STDERR_FILENO);
+  WriteBacktrace(STDERR_FILENO);
+}
+
+// Several workers may run into the same bug. Looking up the names takes a
+// while, and the second crash must not end the process in that time.
+void ReportCrash(int signal) {
+  if (!has_report_begun.exchange(true)) {
+    WriteCrashReport(signal);
+    has_report_ended = true;
+  }
+  // The report never ends if it is the report itself that has crashed.
+  for (int ms = 0; ms < kWaitForReportMs && !has_report_ended; ++ms) {
+    poll(nullptr, 0, 1);
+  }
 }
 
 void OnCrash(int signal, siginfo_t* info, void* /*context*/) {
-  sigaction(signal, &crashes[signal].earlier_action, nullptr);
   ReportCrash(signal);
+  sigaction(signal, &crashes[signal].earlier_action, nullptr);
   // A fault comes again by itself, with its address for the core dump.
   if (info->si_code <= 0) raise(signal);
 }
@@ -60,9 +74,7 @@ void ReportCrashes(bool (*flush_log)()) {
   flush = flush_log;
   if (crashes[SIGABRT].line != nullptr) return;
   static thread_local const SignalStack stack;
-  // The first call loads a library, which is not safe in a signal handler.
-  void* frame = nullptr;
-  backtrace(&frame, 1);
+  PrepareBacktraces();
   struct sigaction action = {};
   action.sa_sigaction = &OnCrash;
   action.sa_flags = SA_SIGINFO | SA_ONSTACK;

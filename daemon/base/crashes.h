@@ -1,7 +1,7 @@
 // Writes the signal, the release and a backtrace to standard error when the
 // process crashes. The signal then has the effect that it had before. After an
 // overflow of a stack, that works in the calling thread, and in those that have
-// a SignalStack.
+// a SignalStack. If several threads crash, only the first one is reported.
 //
 // Thread-safety: call it before other threads start.
 #ifndef WHALE_DAEMON_BASE_CRASHES_H_
