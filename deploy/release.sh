@@ -42,7 +42,8 @@ trap 'rm -rf "$work"' EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 cd "$work"
-cmake --install "$build" --strip --prefix "$work/installed" >/dev/null
+cmake --install "$build" --prefix "$work/installed" >/dev/null
+"$top/deploy/release/strip.sh" "$work/installed"
 for kind in "${kinds[@]}"; do
   echo "== Packing: $kind =="
   case $kind in

@@ -63,6 +63,19 @@ done
 if find "$root" -type f -perm /022 | grep -q .; then fail "files that others may write"; fi
 "$root/usr/bin/whale" --version
 
+# The report of a crash names functions, even after an upgrade has replaced the program's file.
+readelf --notes --sections --wide "$root/usr/bin/whale" >"$work/sections"
+grep -q 'Build ID' "$work/sections" || fail "the program has no build id"
+if grep -q '\.debug_info' "$work/sections"; then fail "the program has debug sections"; fi
+ulimit -c 0
+ln "$root/usr/bin/whale" "$work/replaced"
+whale=$work/replaced start_coordinator
+await test -s "$logs/coordinator.log"
+rm "$work/replaced"
+stop -SEGV coordinator || true
+sed '1,/has crashed with SIGSEGV/d' "$logs/coordinator.log" | grep '^whale::' >/dev/null ||
+  fail "the report of a crash names no function: $(cat "$logs/coordinator.log")"
+
 # Intermediate code of link-time optimization would tie users to one compiler.
 for archive in "$root"/usr/lib*/libwhale_*.a; do
   if ! readelf --sections --wide "$archive" >"$work/sections" || grep -q '\.gnu\.lto_' "$work/sections"; then
