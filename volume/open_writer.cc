@@ -63,8 +63,11 @@ absl::StatusOr<std::unique_ptr<Writer>> Writer::Open(
     }
     WHALE_RETURN_IF_ERROR(session->Publish(options.bytes, std::nullopt));
   }
-  return std::make_unique<Writer>(std::move(session), std::move(for_commits),
-                                  std::move(wake), client.timeout);
+  auto writer =
+      std::make_unique<Writer>(std::move(session), std::move(for_commits),
+                               std::move(wake), client.timeout);
+  WHALE_RETURN_IF_ERROR(writer->StartThreads());
+  return writer;
 }
 
 }  // namespace whale::volume

@@ -1,14 +1,14 @@
 #include "volume/poller.h"
 
 #include <poll.h>
-#include <pthread.h>
 #include <sys/eventfd.h>
 
 #include <algorithm>
 #include <chrono>
-#include <csignal>
 #include <iterator>
 #include <utility>
+
+#include "common/quiet_thread.h"
 
 namespace whale::volume {
 namespace {
@@ -21,30 +21,15 @@ constexpr int kMaxYields = 100;
 
 }  // namespace
 
-std::thread StartThreadWithoutSignals(std::function<void()> run) {
-  struct Blocked {
-    Blocked() {
-      sigset_t all;
-      sigfillset(&all);
-      // A fault that is blocked ends the process without its handler.
-      for (const int fault : {SIGSEGV, SIGBUS, SIGFPE, SIGILL}) {
-        sigdelset(&all, fault);
-      }
-      pthread_sigmask(SIG_BLOCK, &all, &before);
-    }
-    ~Blocked() { pthread_sigmask(SIG_SETMASK, &before, nullptr); }
-    sigset_t before;
-  };
-  const Blocked blocked;
-  return std::thread(std::move(run));
-}
-
 Poller::Poller(SdkStore* store, FileDescriptor wake,
                std::function<void()> after_callbacks)
     : store_(store),
       wake_(std::move(wake)),
-      after_callbacks_(std::move(after_callbacks)),
-      keeper_(StartThreadWithoutSignals([this] { Keep(); })) {}
+      after_callbacks_(std::move(after_callbacks)) {}
+
+absl::Status Poller::Start() {
+  return StartQuietThread([this] { Keep(); }, &keeper_);
+}
 
 Poller::~Poller() {
   {
@@ -53,7 +38,7 @@ Poller::~Poller() {
     WakeLeader();
     keeper_roused_.notify_one();
   }
-  keeper_.join();
+  if (keeper_.joinable()) keeper_.join();
 }
 
 Poller::Lock Poller::Enter() {

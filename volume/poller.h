@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "common/adaptive_spin.h"
 #include "common/clock.h"
@@ -27,9 +28,6 @@
 #include "volume/sdk_store.h"
 
 namespace whale::volume {
-
-// The program's signals go to the program's threads.
-std::thread StartThreadWithoutSignals(std::function<void()> run);
 
 class Poller {
  public:
@@ -40,6 +38,10 @@ class Poller {
          std::function<void()> after_callbacks);
   // REQUIRES: the lock is not held.
   ~Poller();
+
+  // Starts the poller's thread. Call it once, before the first request, and
+  // without the lock. Errors: those of StartQuietThread.
+  absl::Status Start();
 
   Lock Enter();
   // Polls once. Call it after starting requests, and after a change for which
@@ -87,7 +89,7 @@ class Poller {
   bool is_keeper_idle_ = false;
   bool is_stopping_ = false;
   std::condition_variable keeper_roused_;
-  std::thread keeper_;
+  std::jthread keeper_;
 };
 
 }  // namespace whale::volume

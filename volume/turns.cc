@@ -5,8 +5,8 @@
 
 #include "absl/time/clock.h"
 #include "common/clock.h"
+#include "common/quiet_thread.h"
 #include "common/status_macros.h"
-#include "volume/poller.h"
 #include "volume/session.h"
 
 namespace whale::volume {
@@ -35,18 +35,20 @@ absl::StatusOr<std::unique_ptr<Turns>> Turns::Start(const ClientOptions& client,
     store = std::make_shared<SdkStore>(*std::move(other));
   }
   options.seed = RandomWord();
-  return std::make_unique<Turns>(std::move(store), name, options);
+  auto turns = std::make_unique<Turns>(std::move(store), name, options);
+  WHALE_RETURN_IF_ERROR(
+      StartQuietThread([self = turns.get()] { self->Run(); }, &turns->thread_));
+  return turns;
 }
 
 Turns::Turns(std::shared_ptr<SdkStore> store, const std::string& name,
              const StandbyOptions& options)
     : store_(std::move(store)),
-      standby_(store_.get(), {.name = name}, options),
-      thread_(StartThreadWithoutSignals([this] { Run(); })) {}
+      standby_(store_.get(), {.name = name}, options) {}
 
 Turns::~Turns() {
   is_stopping_ = true;
-  thread_.join();
+  if (thread_.joinable()) thread_.join();
 }
 
 Turns::State Turns::state() const {

@@ -29,10 +29,12 @@ class Turns {
     absl::Status outage = {};
   };
 
-  // Errors: those of CheckName, Client::Connect and Session::CheckCluster.
+  // Errors: those of CheckName, Client::Connect, Session::CheckCluster and
+  // StartQuietThread.
   static absl::StatusOr<std::unique_ptr<Turns>> Start(
       const ClientOptions& client, const std::string& name,
       StandbyOptions options);
+  // Only for Start.
   Turns(std::shared_ptr<SdkStore> store, const std::string& name,
         const StandbyOptions& options);
   ~Turns();
@@ -54,7 +56,7 @@ class Turns {
   std::optional<BeatState> leaving_;
   bool is_last_turn_ = false;
   std::atomic<bool> is_stopping_ = false;
-  std::thread thread_;
+  std::jthread thread_;
 };
 
 // For a writer without --standby that has stopped gracefully: lets standbys

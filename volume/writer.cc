@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/quiet_thread.h"
 #include "common/status_macros.h"
 #include "volume/core/data_map.h"
 #include "volume/core/reader.h"
@@ -37,11 +38,13 @@ Writer::Writer(std::unique_ptr<Session> session, std::unique_ptr<Client> client,
   } else {
     info_.position = session_->takeover().position();
   }
-  {
-    const Lock lock = poller_.Enter();
-    store_.core().EndAtRollback(session_->store().core().footprint());
-  }
-  fold_thread_ = StartThreadWithoutSignals([this] { RunFolds(); });
+  const Lock lock = poller_.Enter();
+  store_.core().EndAtRollback(session_->store().core().footprint());
+}
+
+absl::Status Writer::StartThreads() {
+  WHALE_RETURN_IF_ERROR(poller_.Start());
+  return StartQuietThread([this] { RunFolds(); }, &fold_thread_);
 }
 
 Writer::~Writer() {
@@ -50,7 +53,7 @@ Writer::~Writer() {
     is_closing_ = true;
     fold_due_.notify_one();
   }
-  fold_thread_.join();
+  if (fold_thread_.joinable()) fold_thread_.join();
 }
 
 absl::Status Writer::Register(const Memory& memory) {

@@ -33,7 +33,7 @@ class Writer {
  public:
   static absl::StatusOr<std::unique_ptr<Writer>> Open(
       const ClientOptions& client, const VolumeOptions& options);
-  // `session` has taken over a volume. `wake`: an eventfd.
+  // Only for Open. `session` has taken over a volume. `wake`: an eventfd.
   Writer(std::unique_ptr<Session> session, std::unique_ptr<Client> client,
          FileDescriptor wake, absl::Duration timeout);
   ~Writer();
@@ -77,6 +77,8 @@ class Writer {
   absl::Status AwaitJournal(Lock& lock, absl::FunctionRef<bool()> is_done);
   bool is_fold_due() const;
   void NudgeFolder();
+  // Errors: those of StartQuietThread.
+  absl::Status StartThreads();
   void RunFolds();
   // Without the lock. Returns nullopt if the fold will never end.
   std::optional<std::vector<Slot>> RunFold(std::vector<Slot> slots);
@@ -100,7 +102,7 @@ class Writer {
 
   // Last, because their threads use the rest.
   Poller poller_;
-  std::thread fold_thread_;
+  std::jthread fold_thread_;
 };
 
 }  // namespace whale::volume

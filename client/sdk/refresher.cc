@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "client/base/new_epochs.h"
-#include "client/shared/quiet_thread.h"
 #include "common/check.h"
 #include "common/prng.h"
+#include "common/quiet_thread.h"
 
 namespace whale::client {
 namespace {

@@ -128,7 +128,7 @@ class Refresher {
   // Of the last ticket that any of the clients has received.
   wire::Ticket last_ticket_ = {};
   int64_t renew_after_ns_ = 0;
-  std::thread thread_;
+  std::jthread thread_;
 };
 
 }  // namespace whale::client

@@ -3,8 +3,8 @@
 #include <string>
 
 #include "client/shared/no_cancel.h"
-#include "client/shared/quiet_thread.h"
 #include "common/check.h"
+#include "common/quiet_thread.h"
 
 namespace whale::client {
 
@@ -12,9 +12,8 @@ absl::Status Keeper::BeginJob() {
   if (!thread_.joinable()) {
     const absl::Status started = StartQuietThread([this] { Run(); }, &thread_);
     if (!started.ok()) {
-      return absl::ResourceExhaustedError(
-          "cannot start the thread that renews locks; raise `ulimit -u`: " +
-          std::string(started.message()));
+      return absl::ResourceExhaustedError("cannot renew locks: " +
+                                          std::string(started.message()));
     }
   }
   const std::lock_guard lock(mutex_);

@@ -37,7 +37,7 @@ class Keeper {
   Combiner* const combiner_;
   Combiner::Seat seat_;
   std::once_flag joined_;
-  std::thread thread_;
+  std::jthread thread_;
 
   std::mutex mutex_;  // guards the rest
   std::condition_variable changed_;
