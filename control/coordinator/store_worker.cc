@@ -1,5 +1,6 @@
 #include "control/coordinator/store_worker.h"
 
+#include <stop_token>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -19,7 +20,6 @@ StoreWorker::StoreWorker(ConfigStore* store, uint64_t revision,
     : store_(store),
       on_check_(std::move(on_check)),
       revision_(revision),
-      thread_([this] { Run(); }),
       checker_(kStateCheckPause, [this] { Check(); }) {}
 
 void StoreWorker::Write(StoreState write,
@@ -37,34 +37,18 @@ void StoreWorker::Write(StoreState write,
 }
 
 void StoreWorker::Call(absl::AnyInvocable<void(ConfigStore*)> call) {
-  {
-    const std::lock_guard lock(mutex_);
-    calls_.push_back(std::move(call));
-  }
-  changed_.notify_one();
+  thread_.Add(
+      [this, call = std::move(call)](const std::stop_token& stop) mutable {
+        call(stop.stop_requested() ? nullptr : store_);
+      });
 }
 
 void StoreWorker::Stop() {
-  {
-    const std::lock_guard lock(mutex_);
-    stopping_ = true;
-  }
-  changed_.notify_one();
+  // If the store hangs, the checker takes long to stop. No further call may
+  // begin to wait for the store in that time.
+  thread_.RequestStop();
   checker_.Stop();
-  if (thread_.joinable()) thread_.join();
-}
-
-void StoreWorker::Run() {
-  while (true) {
-    std::unique_lock lock(mutex_);
-    changed_.wait(lock, [this] { return stopping_ || !calls_.empty(); });
-    if (calls_.empty()) return;
-    auto call = std::move(calls_.front());
-    calls_.pop_front();
-    ConfigStore* const store = stopping_ ? nullptr : store_;
-    lock.unlock();
-    call(store);
-  }
+  thread_.Stop();
 }
 
 // Writes continue during the read, and one may have happened without a reply.

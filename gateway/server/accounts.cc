@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <stop_token>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -18,7 +19,8 @@ std::atomic<uint64_t> refused_accounts = 0;
 void Opener::Open(std::string token, Done done) {
   const auto queued = std::chrono::steady_clock::now();
   thread_.Add([this, queued, token = std::move(token),
-               done = std::move(done)]() mutable {
+               done = std::move(done)](const std::stop_token& stop) mutable {
+    if (stop.stop_requested()) return;
     if (absl::FromChrono(std::chrono::steady_clock::now() - queued) >
         options_.timeout) {
       return done(absl::UnavailableError(

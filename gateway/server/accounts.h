@@ -14,7 +14,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
-#include "gateway/server/side_thread.h"
+#include "common/job_thread.h"
 #include "gateway/session/session.h"
 #include "gateway/store/client_store.h"
 #include "whale/client.h"
@@ -38,7 +38,7 @@ class Opener {
 
  private:
   ClientOptions options_;
-  SideThread thread_;  // last: it uses the rest
+  JobThread thread_{JobThread::Start::kAtOnce};  // last: it uses the rest
 };
 
 struct Account {

@@ -20,11 +20,11 @@
 #include "common/adaptive_spin.h"
 #include "common/clock.h"
 #include "common/file_descriptor.h"
+#include "common/job_thread.h"
 #include "fabric/tcp/stream.h"
 #include "gateway/server/accounts.h"
 #include "gateway/server/connection.h"
 #include "gateway/server/monitor.h"
-#include "gateway/server/side_thread.h"
 #include "gateway/server/worker_parts.h"
 #include "gateway/session/session.h"
 
@@ -154,7 +154,8 @@ class Worker {
   int64_t give_up_at_ns_ = INT64_MAX;         // on commands that still run
   int64_t stop_at_ns_ = INT64_MAX;  // the thread ends then at the latest
 
-  SideThread side_;     // ends before the connections whose scripts it runs
+  // It ends before the connections whose scripts it runs.
+  JobThread side_{JobThread::Start::kAtOnce};
   std::thread thread_;  // last: it uses the rest
 };
 

@@ -8,9 +8,9 @@
 #include <cstdint>
 
 #include "absl/functional/any_invocable.h"
+#include "common/job_thread.h"
 #include "gateway/server/ready_list.h"
 #include "gateway/server/refusal_log.h"
-#include "gateway/server/side_thread.h"
 #include "gateway/server/store_clients.h"
 #include "gateway/server/worker_tasks.h"
 #include "gateway/state/input_budget.h"
@@ -38,7 +38,7 @@ struct WorkerParts {
   BufferUse* buffers;
   StoreClients* store;
   ReadyList* ready;
-  SideThread* side;
+  JobThread* side;
   RefusalLog* refusals;
   const bool* is_pausing;  // see Worker::Pause
   absl::AnyInvocable<void(Session::Host::ClientsDone) const> list_clients;
