@@ -33,8 +33,9 @@ UNUSED_NAME = ("misc-unused-using-decls", "misc-unused-alias-decls")
 def prepare(build: Path | None) -> Path:
     """Makes the compile commands and the generated headers."""
     if build is None:
-        build = ROOT / "build/release"
-        run(["cmake", "--preset", "release"])
+        # Ninja must not run twice in one directory, and build/release may be in use.
+        build = ROOT / "build/lint"
+        run(["cmake", "--preset", "release", "-B", build])
     build = build.resolve()
     _, targets = run(["ninja", "-C", build, "-t", "targets", "all"])
     run(["ninja", "-C", build,
