@@ -21,6 +21,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "control/rpc/admin_calls.h"
 #include "control/rpc/security.h"
 #include "proto/control.pb.h"
 
@@ -52,48 +53,11 @@ class ClusterClient {
   // coordinator's reason (proto/refusal.h).
   void RequireRevision(uint64_t revision);
 
-  absl::StatusOr<proto::AdminReply> SetPolicy(
-      const proto::SetPolicyRequest& request, absl::Duration timeout);
-  absl::StatusOr<proto::AdminReply> AddServer(
-      const proto::ServerRequest& request, absl::Duration timeout);
-  absl::StatusOr<proto::AdminReply> RemoveServer(
-      const proto::ServerRequest& request, absl::Duration timeout);
-  absl::StatusOr<proto::AdminReply> ReplaceServer(
-      const proto::ReplaceServerRequest& request, absl::Duration timeout);
-  absl::StatusOr<proto::AdminReply> Drain(const proto::ServerRequest& request,
-                                          absl::Duration timeout);
-  absl::StatusOr<proto::AdminReply> StartMaintenance(
-      const proto::ServerRequest& request, absl::Duration timeout);
-  absl::StatusOr<proto::AdminReply> EndMaintenance(
-      const proto::ServerRequest& request, absl::Duration timeout);
-  absl::StatusOr<proto::AdminReply> CancelPlan(
-      const proto::CancelPlanRequest& request, absl::Duration timeout);
-  absl::StatusOr<proto::AdminReply> MoveShard(
-      const proto::MoveShardRequest& request, absl::Duration timeout);
-  absl::StatusOr<proto::AdminReply> SetChain(
-      const proto::SetChainRequest& request, absl::Duration timeout);
-  absl::StatusOr<proto::AdminReply> SetReplicas(
-      const proto::SetReplicasRequest& request, absl::Duration timeout);
-  absl::StatusOr<proto::AdminReply> Balance(absl::Duration timeout);
-  absl::StatusOr<proto::PlanProgress> CheckPlan(
-      const proto::CheckPlanRequest& request, absl::Duration timeout);
-  absl::StatusOr<proto::ForecastReply> Forecast(
-      const proto::ForecastRequest& request, absl::Duration timeout);
-  absl::StatusOr<proto::AdminReply> DeclareLost(
-      const proto::DeclareLostRequest& request, absl::Duration timeout);
-
-  absl::StatusOr<proto::RecoverReply> Recover(
-      const proto::RecoverRequest& request, absl::Duration timeout);
-  absl::StatusOr<proto::AdminReply> ChooseBranch(
-      const proto::ChooseBranchRequest& request, absl::Duration timeout);
-  absl::StatusOr<proto::AdminReply> TrustStore(
-      const proto::TrustStoreRequest& request, absl::Duration timeout);
-  absl::StatusOr<proto::AdminReply> RotateKey(absl::Duration timeout);
-  absl::StatusOr<proto::AdminReply> DismissStrays(absl::Duration timeout);
-  absl::StatusOr<proto::AdminReply> Split(const proto::SplitRequest& request,
-                                          absl::Duration timeout);
-  absl::StatusOr<proto::AdminReply> RaiseVersion(
-      const proto::RaiseVersionRequest& request, absl::Duration timeout);
+  // Makes a call of admin_calls.h, as in Call<admin::Drain>(request, timeout).
+  // A policy that names `fields` is always sent as UpdatePolicy.
+  template <typename Method>
+  absl::StatusOr<typename Method::Reply> Call(const Method::Request& request,
+                                              absl::Duration timeout);
 
   // Ends all calls, those under way and those to come.
   void Cancel();

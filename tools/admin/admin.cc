@@ -87,34 +87,41 @@ absl::StatusOr<proto::AdminReply> SendSimple(
   switch (simple.kind) {
     case PlanRequest::kAddServer:
       plan->mutable_add_server()->set_server_id(numbers[0]);
-      return client.AddServer(plan->add_server(), timeout);
+      return client.Call<control::admin::AddServer>(plan->add_server(),
+                                                    timeout);
     case PlanRequest::kRemoveServer:
       plan->mutable_remove_server()->set_server_id(numbers[0]);
-      return client.RemoveServer(plan->remove_server(), timeout);
+      return client.Call<control::admin::RemoveServer>(plan->remove_server(),
+                                                       timeout);
     case PlanRequest::kDrain:
       plan->mutable_drain()->set_server_id(numbers[0]);
-      return client.Drain(plan->drain(), timeout);
+      return client.Call<control::admin::Drain>(plan->drain(), timeout);
     case PlanRequest::kReplaceServer:
       plan->mutable_replace_server()->set_server_id(numbers[0]);
       plan->mutable_replace_server()->set_by_server_id(numbers[1]);
-      return client.ReplaceServer(plan->replace_server(), timeout);
+      return client.Call<control::admin::ReplaceServer>(plan->replace_server(),
+                                                        timeout);
     case PlanRequest::kMoveShard:
       plan->mutable_move_shard()->set_shard(numbers[0]);
       plan->mutable_move_shard()->set_from_server_id(numbers[1]);
       plan->mutable_move_shard()->set_to_server_id(numbers[2]);
       plan->mutable_move_shard()->set_if_epoch(flags.if_epoch);
-      return client.MoveShard(plan->move_shard(), timeout);
+      return client.Call<control::admin::MoveShard>(plan->move_shard(),
+                                                    timeout);
     case PlanRequest::kStartMaintenance:
       plan->mutable_start_maintenance()->set_server_id(numbers[0]);
-      return client.StartMaintenance(plan->start_maintenance(), timeout);
+      return client.Call<control::admin::StartMaintenance>(
+          plan->start_maintenance(), timeout);
     case PlanRequest::kEndMaintenance:
       plan->mutable_end_maintenance()->set_server_id(numbers[0]);
-      return client.EndMaintenance(plan->end_maintenance(), timeout);
+      return client.Call<control::admin::EndMaintenance>(
+          plan->end_maintenance(), timeout);
     case PlanRequest::kCancelPlan:
-      return client.CancelPlan(*plan->mutable_cancel_plan(), timeout);
+      return client.Call<control::admin::CancelPlan>(
+          *plan->mutable_cancel_plan(), timeout);
     default:
-      plan->mutable_balance();
-      return client.Balance(timeout);
+      return client.Call<control::admin::Balance>(*plan->mutable_balance(),
+                                                  timeout);
   }
 }
 
@@ -177,16 +184,15 @@ void RegisterSimple(Program& program, const Simple& simple) {
 }
 
 // For a request without arguments.
-void RunBy(absl::StatusOr<proto::AdminReply> (control::ClusterClient::*send)(
-               absl::Duration),
-           Command& command) {
+template <typename Method>
+void RunBy(Command& command) {
   auto flags = std::make_shared<AdminFlags>();
   AddAdminFlags(&command.options, flags.get());
-  command.run = [flags, send] {
+  command.run = [flags] {
     const auto client = OpenForChange(*flags);
     if (!client.ok()) return PrintError(client.status());
-    return FinishRequest((**client.*send)(flags->timeout), {}, *flags,
-                         **client);
+    return FinishRequest((*client)->Call<Method>({}, flags->timeout), {},
+                         *flags, **client);
   };
 }
 
@@ -196,7 +202,7 @@ void RegisterRotateKey(Program& program) {
       "Coordinators do this regularly, see --key-life. Clients fetch new "
       "tickets automatically. Run it\ntwice to invalidate all tickets, for "
       "example after a token was stolen.");
-  RunBy(&control::ClusterClient::RotateKey, command);
+  RunBy<control::admin::RotateKey>(command);
 }
 
 void RegisterDismissStrays(Program& program) {
@@ -204,7 +210,7 @@ void RegisterDismissStrays(Program& program) {
       "admin dismiss-strays", "Ends the warning of another cluster's servers",
       "Run it once you know that this cluster has your keys. Those servers "
       "stay refused, and no data changes.");
-  RunBy(&control::ClusterClient::DismissStrays, command);
+  RunBy<control::admin::DismissStrays>(command);
 }
 
 void RegisterRaiseVersion(Program& program) {
@@ -226,8 +232,9 @@ void RegisterRaiseVersion(Program& program) {
     if (!client.ok()) return PrintError(client.status());
     proto::RaiseVersionRequest request;
     request.set_end_old_clients(*end_old_clients);
-    return FinishRequest((*client)->RaiseVersion(request, flags->timeout), {},
-                         *flags, **client);
+    return FinishRequest(
+        (*client)->Call<control::admin::RaiseVersion>(request, flags->timeout),
+        {}, *flags, **client);
   };
 }
 

@@ -51,7 +51,8 @@ int RunSetChain(const ChainFlags& flags) {
   const auto client = OpenForChange(common);
   if (!client.ok()) return PrintError(client.status());
   WarnOfUnusedWaitFlags(common);
-  const auto reply = (*client)->SetChain(plan.set_chain(), common.timeout);
+  const auto reply = (*client)->Call<control::admin::SetChain>(plan.set_chain(),
+                                                               common.timeout);
   return FinishRequest(reply, plan, common, **client);
 }
 

@@ -34,8 +34,9 @@ absl::Status ChooseBranch(const BranchFlags& flags) {
   request.set_server_id(static_cast<uint32_t>(*server));
   request.set_confirm(flags.confirm);
   WHALE_ASSIGN_OR_RETURN(const auto client, OpenForChange(flags.admin));
-  WHALE_ASSIGN_OR_RETURN(const proto::AdminReply reply,
-                         client->ChooseBranch(request, flags.admin.timeout));
+  WHALE_ASSIGN_OR_RETURN(
+      const proto::AdminReply reply,
+      client->Call<control::admin::ChooseBranch>(request, flags.admin.timeout));
   const nlohmann::ordered_json json = {{"shard", *shard},
                                        {"server", *server},
                                        {"stored", flags.confirm},

@@ -110,7 +110,8 @@ absl::Status GiveUp(control::ClusterClient& client, uint32_t shard,
       request.add_lsns(value.lsn());
     }
     if (!request.lsns().empty()) {
-      WHALE_RETURN_IF_ERROR(client.DeclareLost(request, timeout).status());
+      WHALE_RETURN_IF_ERROR(
+          client.Call<control::admin::DeclareLost>(request, timeout).status());
     } else if (absl::Now() > until) {
       return absl::DeadlineExceededError(
           absl::StrCat("the values are given up, but the shard still lists ",
@@ -150,8 +151,10 @@ absl::Status KeepPrevious(control::ClusterClient& client, uint32_t shard,
                          : kWhyUncertain));
     }
     const absl::Status status =
-        is_any_certain ? client.DeclareLost(request, timeout).status()
-                       : absl::OkStatus();
+        is_any_certain
+            ? client.Call<control::admin::DeclareLost>(request, timeout)
+                  .status()
+            : absl::OkStatus();
     // That one is the reply during a change.
     if (!absl::IsFailedPrecondition(status)) WHALE_RETURN_IF_ERROR(status);
     absl::SleepFor(absl::Milliseconds(200));
@@ -265,8 +268,9 @@ absl::Status DeclareShardLost(const LostFlags& flags,
     request.set_whole_shard(true);
     request.set_discard_remains(flags.discard_remains);
     request.set_spare_complete(flags.shard == "all");
-    WHALE_ASSIGN_OR_RETURN(const proto::AdminReply reply,
-                           client.DeclareLost(request, flags.timeout));
+    WHALE_ASSIGN_OR_RETURN(
+        const proto::AdminReply reply,
+        client.Call<control::admin::DeclareLost>(request, flags.timeout));
     text = reply.message();
   }
   if (flags.json) {

@@ -102,8 +102,9 @@ absl::StatusOr<proto::RecoverReply> RecoverStore(const RecoverFlags& flags) {
   request.set_confirm(flags.confirm);
   request.set_accept_loss(flags.accept_loss);
   while (true) {
-    WHALE_ASSIGN_OR_RETURN(proto::RecoverReply reply,
-                           client->Recover(request, flags.timeout));
+    WHALE_ASSIGN_OR_RETURN(
+        proto::RecoverReply reply,
+        client->Call<control::admin::Recover>(request, flags.timeout));
     if (reply.stored() || !flags.confirm) return reply;
     const absl::Duration wait = absl::Microseconds(reply.wait_us());
     if (!flags.json) {

@@ -58,8 +58,8 @@ int RunSetReplicas(const ReplicasFlags& flags) {
   if (!status.ok()) return PrintRefusal(status);
   if (flags.forecast.dry_run) return kExitOk;
 
-  const auto reply =
-      (*client)->SetReplicas(plan.set_replicas(), common.timeout);
+  const auto reply = (*client)->Call<control::admin::SetReplicas>(
+      plan.set_replicas(), common.timeout);
   return FinishRequest(reply, plan, common, **client);
 }
 

@@ -130,8 +130,9 @@ void RegisterTrustStore(Program& program) {
     if (!client.ok()) return PrintError(client.status());
     proto::TrustStoreRequest request;
     request.mutable_shards()->Add(shards->begin(), shards->end());
-    return FinishRequest((*client)->TrustStore(request, flags->timeout), {},
-                         *flags, **client);
+    return FinishRequest(
+        (*client)->Call<control::admin::TrustStore>(request, flags->timeout),
+        {}, *flags, **client);
   };
 }
 

@@ -66,7 +66,8 @@ absl::Status SplitShards(const SplitFlags& flags) {
   request.set_cancel(flags.cancel);
   request.set_end_old_clients(flags.end_old_clients && !flags.cancel);
   request.set_end_atomicity(flags.end_atomicity && !flags.cancel);
-  const auto reply = client->Split(request, flags.timeout);
+  const auto reply =
+      client->Call<control::admin::Split>(request, flags.timeout);
   WHALE_RETURN_IF_ERROR(reply.status());
   PrintWarnings(*reply);
   Print((flags.json ? nlohmann::json{{"message", reply->message()}}.dump()

@@ -16,7 +16,7 @@ void AddForecastFlags(Options* options, ForecastFlags* flags) {
 absl::Status PrintForecast(const proto::ForecastRequest& request,
                            const ForecastFlags& flags, absl::Duration timeout,
                            control::ClusterClient& client) {
-  const auto reply = client.Forecast(request, timeout);
+  const auto reply = client.Call<control::admin::Forecast>(request, timeout);
   if (!flags.dry_run) {
     // The request would wait as long in vain.
     if (absl::IsDeadlineExceeded(reply.status()) ||
