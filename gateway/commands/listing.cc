@@ -12,6 +12,7 @@
 #include "absl/strings/ascii.h"
 #include "common/check.h"
 #include "common/units.h"
+#include "gateway/call/fanout.h"
 #include "gateway/draft/draft.h"
 #include "gateway/lua/script_scans.h"
 #include "gateway/protocol/command.h"
