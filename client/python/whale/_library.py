@@ -144,9 +144,9 @@ _brief = ctypes.PyDLL(_PATH)
 
 version = _function(_brief, "whale_version", c_char_p)
 _RELEASE: str = version().decode()
-if [int(number) for number in _RELEASE.split(".")[:2]] < [0, 20]:
+if [int(number) for number in _RELEASE.split(".")[:2]] < [0, 21]:
     raise ImportError(
-        f"this package needs libwhale.so.0 of release 0.20.0 or later, and has found {_RELEASE}. "
+        f"this package needs libwhale.so.0 of release 0.21.0 or later, and has found {_RELEASE}. "
         "Upgrade Whale's Debian package, or install the wheel, which contains the library")
 
 connect = _function(_waits, "whale_connect", c_int, POINTER(c_char_p),
