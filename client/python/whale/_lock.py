@@ -5,20 +5,18 @@ import warnings
 import weakref
 from ctypes import byref, c_void_p
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Callable, Dict, Iterator, Optional, Tuple, Type
+from typing import Any, Callable, Dict, Iterator, Optional, Tuple, Type
 
 from . import _library as lib
 from ._errors import (Aborted, AlreadyExists, Error, FailedPrecondition, LockLost, LockTimeout,
                       error_of)
 from ._requests import RAISES, Data, Request, Time, to_bytes, to_ms, to_wait_ms
+from ._runner import Runner
 from ._session import Session
-
-if TYPE_CHECKING:
-    from . import _client, aio
 
 _ALLOW_EVICTION = 1
 # The locks of open clients, by id(). Unlike a WeakSet, it can be copied while threads add to it.
-_locks: "Dict[int, weakref.ref[_Handle]]" = {}
+_locks: "Dict[int, weakref.ref[LockHandle]]" = {}
 
 
 def _level_of_program() -> int:
@@ -40,14 +38,14 @@ def warn_of_held_locks(session: Session) -> None:
 
 
 @contextlib.contextmanager
-def _lock_errors() -> Iterator[None]:
+def lock_errors() -> Iterator[None]:
     try:
         yield
     except Aborted as error:
         raise LockLost(*error.args) from None
 
 
-class _Handle:
+class LockHandle:
     """A lock of the library. It may outlive its session."""
 
     def __init__(self, session: Session, name: Data, ttl: Time, timeout: Optional[Time],
@@ -138,7 +136,7 @@ class _Handle:
                           RuntimeWarning, stacklevel=2)
 
 
-class Lock(_Handle):
+class Lock(LockHandle):
     """Client.lock() makes one. A thread of the library renews it, also while
     Python is busy. It is neither fair nor reentrant, so each thread needs its
     own. One that is garbage-collected is released, and one whose client is
@@ -152,10 +150,10 @@ class Lock(_Handle):
     A `with` block raises LockTimeout if it cannot begin, and LockLost at its end
     if the lock was lost meanwhile."""
 
-    def __init__(self, client: "_client.Client", session: Session, name: Data, ttl: Time,
+    def __init__(self, runner: Runner, session: Session, name: Data, ttl: Time,
                  timeout: Optional[Time], allow_eviction: bool) -> None:
         super().__init__(session, name, ttl, timeout, allow_eviction)
-        self._client = client
+        self._runner = runner
 
     def acquire(self, timeout: Optional[Time] = None) -> bool:
         """Waits for other holders and for outages, by default for the timeout
@@ -203,57 +201,8 @@ class Lock(_Handle):
             if status:
                 raise error_of(status, lib.message())
 
-        with _lock_errors():
-            if self._client._is_in_call():
-                self._client._call(block)
+        with lock_errors():
+            if self._runner.is_in_call():
+                self._runner.call(block)
             else:
-                self._client._run(self._request(call, *arguments))
-
-
-class AsyncLock(_Handle):
-    """As whale.Lock, for `async with`. The event loop renews it, so code that
-    blocks the loop for most of the ttl loses it. To learn of a loss at once, let
-    a task await hold()."""
-
-    def __init__(self, client: "aio.Client", session: Session, name: Data, ttl: Time,
-                 timeout: Optional[Time], allow_eviction: bool) -> None:
-        super().__init__(session, name, ttl, timeout, allow_eviction)
-        self._client = client
-
-    async def acquire(self, timeout: Optional[Time] = None) -> bool:
-        wait_ms = self._acquire_ms(timeout)
-        with self._attempt() as is_current:
-            try:
-                await self._ask("acquire", wait_ms)
-            except AlreadyExists:
-                return False
-            except (Error, GeneratorExit):  # after the second, __del__ ends the wait
-                raise
-            except BaseException:  # the task is canceled; the library would keep waiting
-                if is_current():
-                    with contextlib.suppress(Error):
-                        await self.release()
-                raise
-        return True
-
-    async def hold(self, timeout: Optional[Time] = None) -> None:
-        await self._ask("hold", to_wait_ms(timeout))
-
-    async def release(self) -> None:
-        self._running.clear()
-        await self._ask("release")
-
-    async def __aenter__(self) -> "AsyncLock":
-        if not await self.acquire():
-            raise self._timed_out()
-        return self
-
-    async def __aexit__(self, kind: Optional[Type[BaseException]],
-                        error: Optional[BaseException],
-                        traceback: Optional[TracebackType]) -> None:
-        with contextlib.suppress(*self._hidden_by(kind)):
-            await self.release()
-
-    async def _ask(self, call: str, *arguments: int) -> None:
-        with _lock_errors():
-            await self._client._start(self._request(call, *arguments))
+                self._runner.run(self._request(call, *arguments))

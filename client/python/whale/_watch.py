@@ -3,13 +3,14 @@ import threading
 import time
 from collections import deque
 from ctypes import POINTER, byref, c_char_p, c_void_p
-from typing import Any, Callable, Deque, Iterator, Optional
+from typing import Any, Deque, Iterator, Optional
 
 from . import _green as green
 from . import _library as lib
 from ._changes import Change, changes_of
 from ._errors import InvalidArgument, error_of
 from ._requests import RAISES, Data, Request, Time, to_bytes, to_wait_ms
+from ._runner import Runner
 from ._session import Session
 
 # The library waits for so long at a time. In between, Ctrl-C takes effect.
@@ -98,18 +99,15 @@ class Watch:
     OutOfRange (changes were missed, or are undone) and FailedPrecondition (this
     is another cluster) end it. Then start a new watch, and read all keys."""
 
-    def __init__(self, call: Callable[[Callable[[Session], None]], None],
-                 run: Callable[[Request[None]], None], prefix: bytes,
-                 position: Optional[Data] = None, with_expiry: bool = False,
-                 keys_only: bool = False) -> None:
-        self._call = call
-        self._run = run
+    def __init__(self, runner: Runner, prefix: bytes, position: Optional[Data] = None,
+                 with_expiry: bool = False, keys_only: bool = False) -> None:
+        self._runner = runner
         self._lock = threading.RLock()
         self._feed = Feed(prefix, with_expiry, keys_only)
         if position:
-            call(lambda session: self._feed.resume(session, position or b""))
+            runner.call(lambda session: self._feed.resume(session, position or b""))
         else:
-            call(lambda session: green.aside(lambda: self._feed.open(session)))
+            runner.call(lambda session: green.aside(lambda: self._feed.open(session)))
 
     @property
     def position(self) -> str:
@@ -143,8 +141,8 @@ class Watch:
 
     def _fetch(self, wait_ms: int) -> None:
         if green.is_patched():
-            self._run(self._feed.wait_request(wait_ms))
+            self._runner.run(self._feed.wait_request(wait_ms))
             wait_ms = 0
         elif threading.current_thread() is threading.main_thread():
             wait_ms = min(wait_ms, _SLICE_MS)  # other threads get no signals
-        self._call(lambda session: self._feed.fetch(session, wait_ms))
+        self._runner.call(lambda session: self._feed.fetch(session, wait_ms))
