@@ -1,9 +1,9 @@
 # An image with the program `whale`, and with etcd for its coordinators. The command
 # chooses between server, coordinator and tools. The chart's jobs use curl, jq and openssl.
 #   docker build -f deploy/Dockerfile -t whale .
-FROM mambaorg/micromamba AS micromamba
+FROM docker.io/mambaorg/micromamba AS micromamba
 
-FROM debian:12 AS toolchain
+FROM docker.io/library/debian:12 AS toolchain
 COPY --from=micromamba /bin/micromamba /usr/local/bin/
 COPY deploy/install_packages.sh deploy/install_toolchain.sh /tmp/
 RUN /tmp/install_packages.sh --release \
@@ -14,7 +14,9 @@ FROM toolchain AS build
 COPY . /src
 RUN /src/deploy/release.sh --out /build deb
 
-FROM debian:12-slim
+# Debian 13 would allow no rollback of kubernetes/whale.yaml. Once all members have run its
+# etcd 3.5, the etcd 3.4 of Debian 12 refuses their data.
+FROM docker.io/library/debian:12-slim
 COPY --from=build /build/whale_*.deb /tmp/
 RUN apt-get update \
  && apt-get install -y --no-install-recommends /tmp/whale_*.deb etcd-server ibverbs-providers \

@@ -14,17 +14,19 @@ build() { # NAME ARGUMENTS...
   "${buildah[@]}" build --isolation chroot --pull-never --layers --tag "$1" "${@:2}"
 }
 
-if ! "${buildah[@]}" inspect debian:12-slim &>/dev/null; then
+# These stand-ins have the names of the Dockerfile's bases.
+debian=docker.io/library/debian:12
+if ! "${buildah[@]}" inspect $debian-slim &>/dev/null; then
   rm -rf --one-file-system base
   unshare --mount debootstrap --variant=minbase bookworm base >/dev/null
   rm -rf base/dev/* base/var/cache/apt/archives/*.deb
   printf '#!/bin/sh\nexit 101\n' | install /dev/stdin base/usr/sbin/policy-rc.d
   apt-config dump | sed -n '/^Acquire::\(http::Proxy\|Check-Valid-Until\)/p' \
     >base/etc/apt/apt.conf.d/host
-  printf 'FROM scratch\nCOPY . /\n' | build debian:12 --tag debian:12-slim -f - base
+  printf 'FROM scratch\nCOPY . /\n' | build $debian --tag $debian-slim -f - base
 fi
 printf 'FROM scratch\nCOPY micromamba /bin/\n' |
-  build mambaorg/micromamba -f - "$(dirname "$(command -v micromamba)")"
+  build docker.io/mambaorg/micromamba -f - "$(dirname "$(command -v micromamba)")"
 echo "cache_dir = /ccache" >ccache.conf
 build whale --volume "$PWD/ccache:/ccache" --volume "$PWD/ccache.conf:/etc/ccache.conf" \
   -f "$source/deploy/Dockerfile" --ignorefile "$source/deploy/Dockerfile.dockerignore" "$source"
@@ -32,7 +34,7 @@ build whale --volume "$PWD/ccache:/ccache" --volume "$PWD/ccache.conf:/etc/ccach
 mkdir -p small
 cp /bin/busybox small
 build load -f - small <<'END'
-FROM whale
+FROM localhost/whale
 USER root
 RUN apt-get update && apt-get install -y --no-install-recommends python3-redis
 END
