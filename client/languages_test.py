@@ -34,7 +34,7 @@ PLACES = {
     "Mutation": ("whale_mutation", "Put Increment Client"),
     "Batch": ("whale_batch whale_flags", "commit"),
     "BatchResult": ("whale_result whale_details", "BatchResult"),
-    "Transaction": ("transaction whale_operation_type", "Transaction _Collector transaction"),
+    "Transaction": ("transaction whale_operation_type", "Transaction Collector transaction"),
     "ListMode": ("whale_operation_type whale_flags", "Client count_keys"),
     "ListOptions": ("whale_operation whale_operation_type whale_flags", "Client list_keys"),
     "ListedKey": ("whale_key", "ListedKey"),

@@ -174,7 +174,7 @@ class ManyWritesTest(TestCase):
         self.cluster.pause(*SERVERS)
         with ThreadPoolExecutor(1) as pool:
             call = pool.submit(self.client.put_many, pairs_of(MANY))
-            wait_for("the call", lambda: self.client._callers)
+            wait_for("the call", lambda: self.client._runner._callers)
             self.client.close()
             self.assertIs(call.exception().outcomes[-1], NOT_APPLIED)
         self.cluster.resume(*SERVERS)
