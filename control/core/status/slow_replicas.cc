@@ -109,7 +109,7 @@ class MemberTimings {
   // or it was slow all that time beside the best one.
   bool MayBeChance(const proto::ServerReport& own,
                    uint64_t (*minute_us)(const proto::ServerReport&)) const {
-    // Servers of the last release do not measure it.
+    // A server that has not measured a minute yet reports 0.
     if (!uses_means_ || minute_us(own) == 0) return false;
     Timing beside_best{.time_us = minute_us(own)};
     uint64_t worst_us = 0;
