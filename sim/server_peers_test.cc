@@ -180,7 +180,7 @@ TEST_F(BackupTest, WhoSealedForAChangeThatWasGivenUpHasNotStoppedForTheNext) {
 
 // The primary of a later epoch uses the memory again that what is in flight to
 // an excluded server is read from.
-TEST_F(BackupTest, WithoutALeaseWhatIsUnreadableIsNoDamage) {
+TEST_F(BackupTest, WhatIsUnreadableIsDamageOnlyInAConfirmedEpoch) {
   primary_.Poll();
   Activate(directive_, 2, {1, 2});
   replica::StoreOwnCell(server_.pool()->Area(ShardId(0)).delivery_cells,
@@ -190,13 +190,13 @@ TEST_F(BackupTest, WithoutALeaseWhatIsUnreadableIsNoDamage) {
                                               .sequence = 1});
   Run(kSecond);
   EXPECT_FALSE(Report().shards(0).damaged());
-  directive_.mutable_shards()->Clear();
-  proto::ShardDirective* shard = directive_.add_shards();
-  shard->set_step(proto::STEP_ACTIVATE);
-  shard->set_epoch(2);
-  directive_.set_lease_us(10'000'000);
-  directive_.set_lease_for_sequence(Report().sequence());
-  server_.OnDirective(directive_);
+  replica::StoreOwnCell(
+      primary_.memory(),
+      replica::EpochCell{.ended_epoch = 2, .active_epoch = 2, .sequence = 1});
+  primary_.Send(chain_,
+                BytesOf(wire::EpochCells{
+                    .header = Header(wire::PeerMessageType::kEpochCells, 2),
+                    .cells = primary_.Grant(0, kPairBytes)}));
   Run(kSecond);
   EXPECT_TRUE(Report().shards(0).damaged());
 }

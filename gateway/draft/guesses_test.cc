@@ -99,6 +99,14 @@ TEST_F(GuessesTest, LoopEndsAtAnAbsentKeyAndWritesNoGuess) {
   EXPECT_EQ(store_.values.at("k499").value, "499!");
 }
 
+TEST_F(GuessesTest, KeysThatOnlyAGuessHasWantedBreakNoLimitOnKeys) {
+  constexpr size_t kKeys = kMaxKeysOfStep * 3 / 4;
+  for (size_t i = 1; i <= kKeys; ++i) Set(absl::StrCat("k", i), "v");
+  EXPECT_EQ(Eval("local i = 1 while redis.call('get', 'k' .. i) do i = i + 1 "
+                 "end return i"),
+            absl::StrCat(":", kKeys + 1, "\r\n"));
+}
+
 TEST_F(GuessesTest, KeysThatOnlyAGuessHasWantedBreakNoLimit) {
   for (int i = 1; i <= 20; ++i) Set(absl::StrCat("k", i), "v");
   for (int i = 21; i <= 90; ++i)

@@ -303,8 +303,7 @@ TEST_F(GroupsTest, AboveTheLimitsOfABatchIsAsAcrossGroups) {
   EXPECT_EQ(Exec({"append a x", "append b x"}),
             "*2\r\n:2097153\r\n:2097153\r\n");
   std::vector<std::string> exists = {"exists", "a"};
-  const std::string long_key(1000, 'k');
-  for (int i = 0; i < 5000; ++i) exists.push_back(absl::StrCat(i, long_key));
+  for (size_t i = 0; i < kMaxKeysOfStep; ++i) exists.push_back(absl::StrCat(i));
   EXPECT_EQ(Do(exists), ":1\r\n");
   EXPECT_EQ(facts_.cross_group_commands, 3U);
 
@@ -314,7 +313,7 @@ TEST_F(GroupsTest, AboveTheLimitsOfABatchIsAsAcrossGroups) {
   EXPECT_THAT(Exec({"append a x", "append b x"}), StartsWith(kLimits));
   EXPECT_THAT(
       Do({"eval", "for i = 1, 5000 do redis.pcall('set', i .. ARGV[1], i) end",
-          "0", long_key}),
+          "0", std::string(1000, 'k')}),
       StartsWith(kLimits));
   facts_.refuses_cross_group = true;
   EXPECT_THAT(Do({"mset", "a", half, "b", half}), StartsWith("-CROSSSLOT"));

@@ -2,6 +2,7 @@
 // starts the module of the other release.
 #include "volume/handover/handover.h"
 
+#include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <string>
@@ -26,8 +27,11 @@ Settings SomeSettings() {
   return settings;
 }
 
-TEST(HandoverTest, FileWithoutATokenFileIsThatOfTheLastRelease) {
+// Release 0.21.0 omits the last field if it is empty.
+TEST(HandoverTest, ReadsTheFileOfTheLastRelease) {
   const auto written = Handover::Create(SomeSettings()).value();
+  std::filesystem::resize_file(written->path(),
+                               std::filesystem::file_size(written->path()) - 1);
   std::ifstream file(written->path());
   EXPECT_EQ(
       std::string(std::istreambuf_iterator(file), {}),
