@@ -261,6 +261,9 @@ class SamplesTest(unittest.TestCase):
     def test_format20_is_served_raised_and_restored(self):
         self.serve_raise_and_restore(20)
 
+    def test_format21_is_served_raised_and_restored(self):
+        self.serve_raise_and_restore(21)
+
     def serve_raise_and_restore(self, version, patch=""):
         name = f"format{version}{patch}"
         cluster = self.unpack(name)
