@@ -42,8 +42,13 @@ class AdaptiveSpin {
   static constexpr int64_t kMostNs = 200'000;
 
   // Never spins for longer than `most_ns`; 0: never. `clock` outlives it.
-  AdaptiveSpin(Clock* clock, int64_t most_ns)
-      : clock_(clock), most_ns_(most_ns), window_ns_(most_ns) {}
+  // `system_call_ns` is what an offer costs if nobody takes it.
+  AdaptiveSpin(Clock* clock, int64_t most_ns,
+               int64_t system_call_ns = SystemCallNs());
+
+  // Measures the cheapest system call, once for each process. With page-table
+  // isolation, it takes over a microsecond, and otherwise a tenth of that.
+  static int64_t SystemCallNs();
 
   // From now on it also needs the credit of a SpinBudget. For threads that wait
   // for sockets.
@@ -88,6 +93,8 @@ class AdaptiveSpin {
 
   Clock* const clock_;
   const int64_t most_ns_;
+  const int64_t taken_from_ns_;  // a shorter offer was not taken
+  const int64_t keep_ns_;        // of an idle time, before the first offer
   int64_t window_ns_;
   std::optional<SpinBudget> budget_;
   std::optional<TurnBudget> turns_;
