@@ -696,6 +696,26 @@ TEST_F(MockDevices, MessagesAreInlineAsFarAsTheDevicePermits) {
   }
 }
 
+TEST_F(MockDevices, LongBatchOfMessagesLeavesInPartsBeforeItsFlush) {
+  for (const auto& [bytes, doorbells] :
+       {std::pair{100U, 2U}, {800U, 8U}, {2000U, 17U}}) {
+    Host& a = Add({});
+    Host& b = Add({});
+    const ConnectionId id = Connect(a, b);
+    const mock::Costs before = mock::CostsOf(a.number);
+    for (int i = 0; i < 17; ++i) {
+      ASSERT_NE(a.fabric->BeginMessage(id, bytes), nullptr);
+      a.fabric->EndMessage(id, bytes);
+    }
+    EXPECT_EQ(mock::CostsOf(a.number).doorbells - before.doorbells, doorbells)
+        << bytes;
+    for (int i = 0; i < 17; ++i) {
+      EXPECT_EQ(Await(b, b.accepted, {EventKind::kReceived}).event.length_bytes,
+                bytes);
+    }
+  }
+}
+
 TEST_F(MockDevices, WritesAreInlineAsFarAsTheDevicePermits) {
   Host& a = Add({.max_inline_bytes = 128});
   Host& b = Add({});

@@ -108,6 +108,7 @@ class GetBundler {
   void OnSizes(size_t bytes, size_t values);
 
   const size_t reply_bytes_;  // that a bundle aims at
+  const size_t key_limit_;    // of a bundle, however short its values are
   const bool wants_heads_;
   Send send_;
   std::deque<Bundle> bundles_;

@@ -146,6 +146,14 @@ TEST_F(GetBundlerTest, ValueAboveItsLimitIsNotFetched) {
   EXPECT_EQ(pending->status, known->status);
 }
 
+TEST_F(GetBundlerTest, PipelineBecomesSeveralBundlesWherePacketsAreCheap) {
+  Ready();
+  for (int i = 0; i < 40; ++i) Start({.key = std::to_string(i)});
+  std::vector<size_t> sizes;
+  for (const Keys& keys : Sent()) sizes.push_back(keys.size());
+  EXPECT_EQ(sizes, (std::vector<size_t>{16, 16, 8}));
+}
+
 TEST_F(GetBundlerTest, LongAndInvalidKeysFailNoOthers) {
   Ready();
   const std::string key(kMaxKeyBytes / 2 - 2, 'k');
