@@ -109,6 +109,7 @@ class SimFabric final : public fabric::Fabric {
   void set_cpu(Cpu* cpu) { cpu_ = cpu; }
   // From now on, a message leaves only with a doorbell, as on verbs.
   void HoldMessages() { holds_messages_ = true; }
+  bool holds_messages() const { return !held_.empty(); }
   Cpu* cpu() const { return cpu_; }
   bool has_events() const { return !ready_.empty(); }
 

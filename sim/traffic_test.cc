@@ -205,5 +205,46 @@ TEST_F(TrafficTest, AServerThatWasAwayTooLongCatchesUpUnderWrites) {
             setup.copy_bytes_per_second);
 }
 
+// A full window makes each commit admit further puts, which the same turn then
+// persists.
+TEST_F(TrafficTest, RepliesToACommitLeaveBeforeTheNextRoundIsPersisted) {
+  ClusterSetup setup;
+  setup.shards = 1;
+  setup.segment_bytes = 4 << 20;
+  setup.window_bytes = 64 << 10;
+  setup.survives = pmem::Survives::kPower;
+  Form(setup);
+  ServerNode& primary =
+      cluster_->server(cluster_->coordinator().map()->shards(0).members(0) - 1);
+  const uint64_t puts_before = primary.server()->counters().puts;
+  primary.fabric().HoldMessages();
+  primary.PauseUntil(world_->now_ns() + kMillisecond);
+  int done = 0;
+  const std::string value(3000, 'v');
+  for (int i = 0; i < 150; ++i) {
+    client_->Submit({.type = client::OperationType::kPut,
+                     .key = std::to_string(i),
+                     .value = value},
+                    [&done](const client::OperationResult& result) {
+                      done += result.status.ok();
+                    });
+  }
+  // From then on, no poll has a request beside the completions.
+  while (primary.server()->counters().puts < puts_before + 150) {
+    ASSERT_TRUE(world_->RunOne(world_->now_ns() + kSecond));
+  }
+  int persists = 0;
+  int delayed = 0;
+  primary.memory()->set_crash_point([&] {
+    ++persists;
+    delayed += primary.fabric().holds_messages();
+  });
+  world_->RunUntil(world_->now_ns() + 100 * kMillisecond);
+  primary.memory()->set_crash_point(nullptr);
+  EXPECT_EQ(done, 150);
+  EXPECT_GT(persists, 0);
+  EXPECT_EQ(delayed, 0);
+}
+
 }  // namespace
 }  // namespace whale::sim::traffic_test
