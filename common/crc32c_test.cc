@@ -1,6 +1,7 @@
 #include "common/crc32c.h"
 
 #include <gtest/gtest.h>
+#include <sys/mman.h>
 
 #include <array>
 #include <cstring>
@@ -84,6 +85,30 @@ TEST(Crc32cTest, ProcessorAgreesWithTableOnLongData) {
     ASSERT_EQ(std::memcmp(copy.data(), &bytes[at], length), 0);
     ASSERT_EQ(copy[length], 0) << "wrote behind its end";
   }
+}
+
+// The loops for long data fetch memory ahead. Each length takes the loop that
+// the processor has for it.
+TEST(Crc32cTest, DataMayEndAtTheEndOfItsMapping) {
+  constexpr size_t kBytes = 64 << 10;
+  void* const mapping = mmap(nullptr, 4 * kBytes, PROT_READ | PROT_WRITE,
+                             MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  ASSERT_NE(mapping, MAP_FAILED);
+  uint8_t* const from_end = static_cast<uint8_t*>(mapping) + kBytes;
+  uint8_t* const to_end = from_end + 2 * kBytes;
+  ASSERT_EQ(mprotect(from_end, kBytes, PROT_NONE), 0);
+  ASSERT_EQ(mprotect(to_end, kBytes, PROT_NONE), 0);
+  Prng prng(6);
+  std::memcpy(mapping, RandomBytes(prng, kBytes).data(), kBytes);
+  for (size_t length = 200; length < kBytes; length += 1 + length / 16) {
+    const uint8_t* const from = from_end - length;
+    const uint32_t expected = ExtendCrc32cPortable(0, from, length);
+    ASSERT_EQ(ExtendCrc32c(0, from, length), expected) << length;
+    ASSERT_EQ(CopyAndExtendCrc32c(0, to_end - length, from, length), expected)
+        << length;
+    ASSERT_EQ(std::memcmp(to_end - length, from, length), 0) << length;
+  }
+  munmap(mapping, 4 * kBytes);
 }
 
 TEST(Crc32cTest, CallsCanBeChained) {
