@@ -27,18 +27,18 @@ class CellWriter {
 
   // Fills in epoch, sequence and checksum; an unsignaled, inline kWrite into
   // the next slot, to be posted before the next call.
-  fabric::WorkRequest Write(Cell cell) {
-    cell.epoch = epoch_.value();
-    cell.sequence = ++sequence_;
-    SealCell(cell);
+  fabric::WorkRequest Write(const Cell& cell) {
     cell_ = cell;
+    cell_.epoch = epoch_.value();
+    cell_.sequence = ++sequence_;
+    SealCell(cell_);
     fabric::WorkRequest request;
     request.opcode = fabric::Opcode::kWrite;
     request.inline_data = true;
     request.local = &cell_;
     request.length_bytes = kCellBytes;
     request.remote_key = slots_.key;
-    request.remote_address = slots_.address + CellOffset<Cell>(cell.sequence);
+    request.remote_address = slots_.address + CellOffset<Cell>(sequence_);
     return request;
   }
   uint64_t sequence() const { return sequence_; }
