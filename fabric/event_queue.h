@@ -26,26 +26,28 @@ class EventQueue {
   bool empty() const { return head_ == tail_; }
   QueuedEvent& Push() {
     if (empty()) head_ = tail_ = 0;  // the same few slots stay in the cache
-    if (tail_ - head_ == slots_.size()) Grow();
-    QueuedEvent& slot = slots_[tail_++ & (slots_.size() - 1)];
+    if (tail_ - head_ > mask_) Grow();
+    QueuedEvent& slot = slots_[tail_++ & mask_];
     slot.event = Event{};
     slot.freed_slots = 0;
     return slot;
   }
   // REQUIRES: not empty. Valid until the next Push.
-  QueuedEvent& Pop() { return slots_[head_++ & (slots_.size() - 1)]; }
+  QueuedEvent& Pop() { return slots_[head_++ & mask_]; }
 
  private:
-  void Grow() {
+  [[gnu::noinline]] void Grow() {
     std::vector<QueuedEvent> larger(slots_.size() * 2);
     const size_t count = tail_ - head_;
     for (size_t i = 0; i < count; ++i) larger[i] = std::move(Pop());
     slots_ = std::move(larger);
+    mask_ = slots_.size() - 1;
     head_ = 0;
     tail_ = count;
   }
 
   std::vector<QueuedEvent> slots_ = std::vector<QueuedEvent>(1024);
+  uint64_t mask_ = slots_.size() - 1;
   uint64_t head_ = 0, tail_ = 0;
 };
 
