@@ -2,8 +2,9 @@
 //
 // Two questions, each by itself: has every replica caught up (by status), and
 // does every replica serve the same, whole value for a sample of records (by
-// reads). Whether the logs are byte-identical is asked of the pools' files
-// (tools/pool/compare.h), where they are on this machine.
+// reads). If the pools' files are on this machine, tools/pool/compare.h also
+// compares the newest record of every key. Nothing compares older records,
+// because each replica cleans its log by itself.
 #ifndef WHALE_BENCH_YCSB_VERIFY_H_
 #define WHALE_BENCH_YCSB_VERIFY_H_
 

@@ -69,7 +69,8 @@ TEST(YcsbFailover, WhateverRoleIsKilledNothingIsLost) {
        "1", "--records", absl::StrCat(YcsbLoad::kRecords), "--verify", "--dir",
        cluster.folder() + "/data"});
   EXPECT_EQ(verified.exit_code, 0) << verified.output;
-  EXPECT_THAT(verified.output, HasSubstr("byte-identical"));
+  EXPECT_THAT(verified.output,
+              HasSubstr("each key's newest record is the same"));
   EXPECT_EQ(cluster.Stop(), 0);
 }
 

@@ -287,16 +287,16 @@ absl::StatusOr<std::string> Verify(const YcsbFlags& flags,
                          CompareReads(client, status, flags.run, stored,
                                       flags.verify_samples, may_be_absent));
   std::string text =
-      absl::StrCat(reads, " reads at all replicas agree and are whole");
+      absl::StrCat(reads, " reads at all replicas agree and are intact");
   if (dir.empty()) {
     return absl::StrCat(text,
-                        "; logs not compared (--dir says where they are)");
+                        "; pools not compared (--dir says where they are)");
   }
   WHALE_ASSIGN_OR_RETURN(const uint64_t bytes,
                          ComparePools(PoolPaths(dir, status), status));
   return absl::StrCat(text,
-                      "; logs of all replicas are byte-identical below "
-                      "the commit watermark (",
+                      "; each key's newest record is the same in the pools of "
+                      "all replicas (hashes of ",
                       HumanBytes(bytes), " compared)");
 }
 
@@ -601,9 +601,11 @@ void RegisterBenchYcsb(Program& program) {
                     "file for the results as JSON; - prints them");
   options.AddFlag("json-only", &flags->json_only,
                   "print the results as JSON, and nothing else");
-  options.AddFlag("verify", &flags->verify,
-                  "check afterwards that the records exist, and that all "
-                  "replicas are identical");
+  options.AddFlag(
+      "verify", &flags->verify,
+      "check afterwards that a sample of the records exists, and is "
+      "the same at all replicas. With --dev or --dir, also compare "
+      "each key's newest record in the pools");
   options.AddCount("verify-samples", &flags->verify_samples,
                    "records read at every replica", 1);
   options.AddDuration("verify-timeout", &flags->verify_timeout,
@@ -613,7 +615,7 @@ void RegisterBenchYcsb(Program& program) {
                   "start a cluster for this run, as whale dev does");
   options.AddString("dir", &flags->dev_options.dir,
                     "directory of the cluster's data; without --dev, --verify "
-                    "compares the logs there");
+                    "compares the pools there");
   const std::set<std::string> other_flags = options.names();
   options.AddCount("port", &flags->dev_options.port,
                    "port of the cluster of --dev; default: a free one", 1);
