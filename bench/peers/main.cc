@@ -80,6 +80,9 @@ int Main(int argc, char** argv) {
   app.add_option("--host", flags.redis.host)->check(CLI::ValidIPV4);
   app.add_option("--port", flags.redis.port,
                  "of the Redis primary, or of an etcd member");
+  app.add_option(
+      "--socket", flags.redis.socket_path,
+      "Unix socket of the Redis primary; replaces --host and --port");
   app.add_option("--wait", flags.redis.wait_replicas,
                  "replicas that must have a write before it counts");
   app.add_flag("--gather", flags.redis.gather,

@@ -4,6 +4,7 @@
 #include <netinet/tcp.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <array>
@@ -76,6 +77,33 @@ absl::Status Errno(const char* what) {
   return absl::UnavailableError(absl::StrCat(what, ": ", strerror(errno)));
 }
 
+struct RedisAddress {
+  union {
+    sockaddr any;
+    sockaddr_in ip;
+    sockaddr_un local;
+  };
+  socklen_t bytes;
+};
+
+absl::StatusOr<RedisAddress> AddressOf(const RedisOptions& options) {
+  const std::string& path = options.socket_path;
+  if (!path.empty()) {
+    sockaddr_un local{.sun_family = AF_UNIX};
+    if (path.size() >= sizeof(local.sun_path)) {
+      return absl::InvalidArgumentError(
+          path + " is too long for a Unix socket; choose a shorter path");
+    }
+    path.copy(local.sun_path, path.size());
+    return RedisAddress{.local = local, .bytes = sizeof(local)};
+  }
+  sockaddr_in ip{.sin_family = AF_INET, .sin_port = htons(options.port)};
+  if (inet_pton(AF_INET, options.host.c_str(), &ip.sin_addr) != 1) {
+    return absl::InvalidArgumentError(options.host + " is no IPv4 address");
+  }
+  return RedisAddress{.ip = ip, .bytes = sizeof(ip)};
+}
+
 }  // namespace
 
 RedisStore::RedisStore(const RedisOptions& options)
@@ -102,22 +130,18 @@ absl::StatusOr<std::unique_ptr<ycsb::Store>> RedisStore::Open(
 absl::Status RedisStore::Connect() {
   epoll_ = epoll_create1(EPOLL_CLOEXEC);
   if (epoll_ < 0) return Errno("epoll_create1");
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  if (inet_pton(AF_INET, options_.host.c_str(), &address.sin_addr) != 1) {
-    return absl::InvalidArgumentError(options_.host + " is no IPv4 address");
-  }
-  address.sin_port = htons(options_.port);
+  WHALE_ASSIGN_OR_RETURN(const RedisAddress address, AddressOf(options_));
   for (uint32_t i = 0; i < connections_.size(); ++i) {
-    const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    const int fd = socket(address.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0) return Errno("socket");
     connections_[i].fd = fd;
-    if (connect(fd, reinterpret_cast<sockaddr*>(&address), sizeof(address)) !=
-        0) {
+    if (connect(fd, &address.any, address.bytes) != 0) {
       return Errno("connecting to Redis");
     }
-    const int on = 1;
-    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    if (address.any.sa_family == AF_INET) {
+      const int on = 1;
+      setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    }
     const timeval timeout{kTimeoutMs / 1000, 0};
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
     epoll_event event{};

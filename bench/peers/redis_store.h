@@ -37,6 +37,7 @@ namespace whale::bench::peers {
 struct RedisOptions {
   std::string host = "127.0.0.1";  // an IPv4 address
   uint16_t port = 6379;
+  std::string socket_path;     // a Unix socket, instead of `host` and `port`
   uint32_t connections = 1;    // no fewer than operations in flight, or gather
   bool gather = false;         // no scans then
   bool index = false;          // an insert also adds its key to a sorted set
@@ -46,7 +47,7 @@ struct RedisOptions {
 
 class RedisStore final : public ycsb::Store {
  public:
-  // Errors: kUnavailable (no Redis there).
+  // Errors: kUnavailable (no Redis there), kInvalidArgument (a bad address).
   static absl::StatusOr<std::unique_ptr<ycsb::Store>> Open(
       const RedisOptions& options);
   ~RedisStore() override;

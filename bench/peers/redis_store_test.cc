@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <string>
@@ -179,6 +180,34 @@ TEST_F(RedisStoreTest, ReadGivesTheValue) {
   Answer("$3\r\nxyz\r\n");
   EXPECT_EQ(store_->Poll(0), 1u);
   EXPECT_EQ(value, "xyz");
+}
+
+TEST_F(RedisStoreTest, AUnixSocketReplacesThePort) {
+  options_.socket_path =
+      testing::TempDir() + "redis_store." + std::to_string(getpid());
+  options_.wait_replicas = 0;
+  EXPECT_TRUE(absl::IsUnavailable(RedisStore::Open(options_).status()));
+  close(listener_);
+  listener_ = socket(AF_UNIX, SOCK_STREAM, 0);
+  sockaddr_un address{.sun_family = AF_UNIX};
+  options_.socket_path.copy(address.sun_path, sizeof(address.sun_path) - 1);
+  ASSERT_EQ(
+      bind(listener_, reinterpret_cast<sockaddr*>(&address), sizeof(address)),
+      0);
+  ASSERT_EQ(listen(listener_, 1), 0);
+  Open();
+  unlink(address.sun_path);
+  ASSERT_FALSE(HasFatalFailure());
+  Write("k");
+  EXPECT_EQ(Received(), kSet);
+  Answer("+OK\r\n");
+  EXPECT_EQ(store_->Poll(0), 1u);
+  EXPECT_THAT(written_, testing::ElementsAre(absl::OkStatus()));
+}
+
+TEST_F(RedisStoreTest, APathThatNoSocketCanHaveIsRefused) {
+  options_.socket_path = std::string(sizeof(sockaddr_un::sun_path), 'x');
+  EXPECT_TRUE(absl::IsInvalidArgument(RedisStore::Open(options_).status()));
 }
 
 }  // namespace
