@@ -6,19 +6,22 @@ from publishing.lab import Lab
 from publishing.stores import Conditions, Store, valkey
 
 T = TypeVar("T")
-THREADED = "Valkey with I/O threads"
+WITH_THREADS = " with I/O threads"
+THREADED = "Valkey" + WITH_THREADS
 
 
-def valkeys(lab: Lab, conditions: Conditions) -> dict[str, Store]:
+def valkeys(lab: Lab, conditions: Conditions, name: str = "Valkey") -> dict[str, Store]:
+    """If several such pairs run at once, each needs its own `name`."""
     threaded = valkey(lab, conditions, has_threads=True)
     # Its threads poll for seconds after a load, which would take a core from the next store.
-    lab.confine(THREADED, threaded.servers[0])
-    return {"Valkey": valkey(lab, conditions), THREADED: threaded}
+    lab.confine(name + WITH_THREADS, threaded.servers[0])
+    return {name: valkey(lab, conditions), name + WITH_THREADS: threaded}
 
 
 def for_workload(contenders: dict[str, T], workload: str) -> dict[str, T]:
     """With I/O threads, Valkey 9.1.0 can leave a connection without a reply in YCSB's E."""
-    return {name: one for name, one in contenders.items() if (name, workload) != (THREADED, "e")}
+    return {name: one for name, one in contenders.items()
+            if not (workload == "e" and name.endswith(WITH_THREADS))}
 
 
 def keep_better(lab: Lab, what: str, turns: dict[str, list[T]],

@@ -25,6 +25,10 @@ class Shape:
     depth: int = 1
     value_bytes: int = 1000
 
+    @property
+    def in_flight(self) -> int:
+        return self.clients * self.depth
+
     def __str__(self) -> str:
         return (f"{self.clients} clients" if self.depth == 1 else
                 f"{self.clients} client{'s' * (self.clients > 1)}, {self.depth} in flight")
@@ -132,6 +136,18 @@ def compete(lab: Lab, crowds: Mapping[K, Clients], operation: str, turns: int = 
     return results
 
 
+def workload_flags(store: Store, shape: Shape, workload: str, records: int,
+                   distribution: str = "") -> list[object]:
+    """The same load for each store, with YCSB's distribution of keys unless one is given."""
+    flags = ["--workload", workload, "--threads", shape.clients, "--pipeline", shape.depth,
+             "--value-bytes", shape.value_bytes, "--records", records,
+             "--distribution", distribution or ("latest" if workload == "d" else "zipfian")]
+    if isinstance(store, Whale):
+        return [*flags, "-p", "dataintegrity=true"]  # the others always fail for an absent record
+    # Without --gather, each operation in flight would have a connection of its own.
+    return [*flags, *["--gather"] * (shape.depth > 1), *["--index"] * (workload == "e")]
+
+
 def ycsb_command(lab: Lab, store: Store, *flags: object, warm_up_ms: int = 0, host: int = 0,
                  member: Optional[int] = None, awaited_replicas: int = 0) -> list[object]:
     """The same harness on each store. It prints JSON. The store has no TLS.
@@ -150,6 +166,8 @@ def ycsb_command(lab: Lab, store: Store, *flags: object, warm_up_ms: int = 0, ho
             "--warmup-ms", warm_up_ms, *flags]
 
 
-def ycsb_rate(lab: Lab, store: Store, *flags: object, warm_up_ms: int = 0) -> float:
-    output = run(*ycsb_command(lab, store, *flags, warm_up_ms=warm_up_ms)).stdout
+def ycsb_rate(lab: Lab, store: Store, *flags: object, warm_up_ms: int = 0,
+              awaited_replicas: int = 0) -> float:
+    output = run(*ycsb_command(lab, store, *flags, warm_up_ms=warm_up_ms,
+                               awaited_replicas=awaited_replicas)).stdout
     return float(json.loads(output)["phases"][-1]["operations_per_second"])

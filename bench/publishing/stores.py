@@ -41,6 +41,7 @@ class Store:
     disks: Sequence[Disk] = ()  # of hosts 1, 2, .., if they are imitated
     leader: int = 1  # the host that takes the writes; with several shards, those of shard 0
     ports: Sequence[int] = ()  # of hosts 1, 2, .., if each takes all requests
+    socket: Optional[Path] = None  # a Unix socket that takes the same requests as the endpoint
     keys: int = field(default=0, init=False)  # that the driver has loaded
 
     def check(self) -> None:
@@ -154,7 +155,7 @@ def valkey(lab: Lab, conditions: Conditions, has_threads: bool = False) -> Store
     if "LD_PRELOAD" in servers.log("valkey-0"):
         raise Failure(f"Valkey cannot preload {no_delay}; choose another --dir")
     return Store(conditions, servers.members, _endpoint("resp", servers.port, access, waits=True),
-                 network, disks)
+                 network, disks, socket=servers.socket())
 
 
 def etcd(lab: Lab, conditions: Conditions) -> Store:

@@ -4,7 +4,7 @@ from typing import Iterator
 
 from publishing.best_valkey import for_workload, keep_better, valkeys
 from publishing.lab import Lab
-from publishing.loads import Shape, ycsb_rate
+from publishing.loads import Shape, workload_flags, ycsb_rate
 from publishing.rows import Median, Ratio, Row, headline
 from publishing.stores import Conditions, Store, Whale, etcd
 
@@ -16,16 +16,9 @@ INDEPENDENT, PIPELINED = Shape(clients=16), Shape(clients=1, depth=32)
 
 def rate_of(lab: Lab, store: Store, shape: Shape, phase: str, workload: str,
             operations: int = 1) -> float:
-    flags = ["--phase", phase, "--workload", workload, "--threads", shape.clients,
-             "--pipeline", shape.depth, "--value-bytes", shape.value_bytes,
-             "--records", lab.size(20_000, 200), "--operations", operations,
-             "--distribution", "latest" if workload == "d" else "zipfian"]
-    if isinstance(store, Whale):
-        flags += ["-p", "dataintegrity=true"]  # the others always fail for an absent record
-    else:
-        # Without --gather, each operation in flight would have a connection of its own.
-        flags += ["--gather"] * (shape.depth > 1) + ["--index"] * (workload == "e")
-    return ycsb_rate(lab, store, *flags, warm_up_ms=WARM_UP_MS)
+    return ycsb_rate(lab, store, "--phase", phase, "--operations", operations,
+                     *workload_flags(store, shape, workload, lab.size(20_000, 200)),
+                     warm_up_ms=WARM_UP_MS)
 
 
 def compare(lab: Lab, stores: dict[str, Store], shape: Shape, workload: str) -> Iterator[Row]:
