@@ -3,6 +3,7 @@
 
   deployed_test.py BUILD [TEST...]
 """
+import os
 import shutil
 import sys
 import unittest
@@ -13,6 +14,7 @@ from publish import ROOT  # noqa: E402
 from breadth import drivers  # noqa: E402
 from breadth.contents import Contents, State  # noqa: E402
 from publishing import stores  # noqa: E402
+from publishing.copy_floor import CopyFloor  # noqa: E402
 from publishing.lab import Lab  # noqa: E402
 from publishing.loads import Clients, Shape  # noqa: E402
 from support.processes import DEADLINE_SECONDS, Failure, children_of, run, wait_for  # noqa: E402
@@ -83,6 +85,15 @@ class DeployedTest(unittest.TestCase):
         pools.fill(0.7)
         self.assertAlmostEqual(pools.live_ratio(), 0.7, delta=0.05)
         self.assertGreater(pools.amplification(0, pools.records), 1)
+
+    @unittest.skipIf(len(os.sched_getaffinity(0)) < 2, "the floor needs two cores")
+    def test_the_floor_copies_values_of_one_or_many_pieces(self):
+        floor = CopyFloor(self.lab)
+        for operation in "put", "get":
+            for shape in Shape(1, 1, 100), Shape(16, 4, 1 << 20):
+                self.assertGreater(floor.rate(operation, shape, records=32, seconds=0.001), 0)
+        with self.assertRaisesRegex(Failure, "is no job"):
+            floor.rate("get", Shape(1, 1, 1 << 20), records=1000, seconds=0.001)
 
     def test_signal_ends_all_processes(self):
         # A driver that never replies keeps the table from finishing first.
