@@ -15,14 +15,16 @@ from plots import styles
 from publish import ROOT, check, release_of_source
 from publishing.best_valkey import THREADED, keep_better
 from publishing.lab import Lab
+from publishing.loads import Shape
 from publishing.machine import wait_until_idle
 from publishing.pages import Manual, cell, headline_markdown, module_of, number
 from publishing.rows import (LatencyContest, Median, Note, Percentile, Ratio, Row, headline,
                              summarize)
 from publishing.simulator import Case, Simulator
+from publishing.stores import Conditions, Store
 from publishing.wording import BY_MARKER, HEADLINE_GROUPS
 from support.processes import Failure
-from tables import NAMES, breadth
+from tables import NAMES, breadth, one_sided
 from tables.replication import RATE, Cell
 
 PAGES = ROOT / "README.md", *ROOT.glob("docs/**/*.md")
@@ -298,6 +300,45 @@ class FiguresTest(unittest.TestCase):
     def test_numbers_have_three_digits(self):
         self.assertEqual([number(value) for value in (0, 0.07123, 9, 99.96, 1234567)],
                          ["0", "0.0712", "9", "100", "1,230,000"])
+
+
+class OneSidedTest(unittest.TestCase):
+    PUTS = one_sided.Load("w", Shape(clients=1, depth=32))
+
+    def test_valkey_waits_for_as_many_replicas_as_whale(self):
+        for replicas, awaited in (3, [2, 2, 1, 1, 1]), (1, [0] * 5):
+            store = Store(Conditions(replicas=replicas), [], {})
+            self.assertEqual([one_sided.awaited_replicas(store, size) for size in one_sided.SIZES],
+                             awaited)
+
+    def test_valkey_benchmark_runs_only_plain_loads_that_need_no_wait(self):
+        gets, ycsb = one_sided.Load("c", Shape()), one_sided.Load("c", Shape(), is_ycsb=True)
+        for load, stores in ((self.PUTS, {"Valkey alone"}), (gets, {"Valkey", "Valkey alone"}),
+                             (ycsb, set())):
+            set_ups = [one for name in ("Whale", THREADED, "Valkey alone")
+                       for one in one_sided.set_ups(load, name)]
+            self.assertEqual({one.column for one in set_ups if one.client == one_sided.BENCHMARK},
+                             stores)
+            self.assertEqual({one.shape.in_flight for one in set_ups}, {load.shape.in_flight})
+
+    def test_each_column_gets_its_fastest_set_up(self):
+        lab = Lab(ROOT)
+        trials = {one: [1, 10, 10] for name in ("Whale", "Valkey", THREADED, "Valkey alone")
+                  for one in one_sided.set_ups(self.PUTS, name)}
+        whale, plain, _, _, threaded, *_, alone = trials
+        trials.update({plain: [99, 10, 10], threaded: [1, 12, 9], alone: [1, 9, 11]})
+        with contextlib.redirect_stderr(io.StringIO()):
+            self.assertEqual(one_sided.fastest(lab, self.PUTS, trials), [whale, threaded, alone])
+        self.assertEqual(lab.thread_gains, {f"{self.PUTS}, Valkey": 1.2})
+
+    def test_the_floor_of_a_mix_adds_times_and_has_no_scans(self):
+        for workload, rate in ("w", 10), ("c", 40), ("a", 16), ("f", 40 / 3):
+            self.assertAlmostEqual(one_sided.floor_of(workload, {"get": 40, "put": 10}.get), rate)
+        row = one_sided.row_of(one_sided.Load("e", Shape(), is_ycsb=True),
+                               {"Whale": [2], "Valkey": [1], "Valkey alone": [4]})
+        self.assertEqual([cell(figure.summarize()) for figure in row.figures.values()],
+                         ["2", "1", "4", "no scans", "2.00 (2.00–2.00)", "0.50 (0.50–0.50)",
+                          "no scans"])
 
 
 if __name__ == "__main__":

@@ -6,8 +6,8 @@ yields raw samples. With `PLOT` and `X_OF_COLUMN`, the rows that name a curve ar
 With `NEEDS_VARIABLE`, a run of all tables leaves it out unless the environment has that one.
 Tables that name the same marker of a page share it.
 """
-NAMES = ("deployed", "ycsb", "many_keys", "failover", "control", "options", "threads", "values",
-         "writers", "rates", "full_pools", "operations", "links", "link_cases", "real", "volumes",
-         "nbd", "mirror", "vm_checkpoints", "ycsb_java", "one_connection", "sizes", "simulated",
-         "zones", "here", "matrix", "replication", "authors", "hot_spells", "breadth",
+NAMES = ("deployed", "ycsb", "one_sided", "many_keys", "failover", "control", "options", "threads",
+         "values", "writers", "rates", "full_pools", "operations", "links", "link_cases", "real",
+         "volumes", "nbd", "mirror", "vm_checkpoints", "ycsb_java", "one_connection", "sizes",
+         "simulated", "zones", "here", "matrix", "replication", "authors", "hot_spells", "breadth",
          "new_clients")
