@@ -13,7 +13,9 @@ HEADLINE_GROUPS = {
         "puts/s, on disk, 64 clients": "Puts synced to disk, 64 clients, TLS",
         "YCSB A (half are updates), 16 clients, per s":
             "YCSB A (50 % updates) in memory, 16 clients",
-        "YCSB C (only reads), 16 clients, per s": "YCSB C (reads only) in memory, 16 clients"},
+        "YCSB C (only reads), 16 clients, per s": "YCSB C (reads only) in memory, 16 clients",
+        "puts/s, shared memory, 1 client":
+            "Puts in memory, 1 client, over shared memory (Valkey: a Unix socket)"},
     "**Seconds for which writes pause**, with one shard on disk (lower is better)": {
         "the primary crashes: pause of writes, s": "The primary's process crashes",
         "its host is lost": "The primary's host is lost",
@@ -33,7 +35,8 @@ HEADLINE_GROUPS = {
             "Whale waits for two of three disks (`--syncs majority`)"}}
 # What the README calls the rows of each table when it says where they were measured.
 HEADLINE_SUBJECTS = {"deployed": "puts and gets", "ycsb": "YCSB in memory",
-                     "failover": "the pauses", "links": "the slow link", "zones": "the zones"}
+                     "one_sided": "shared memory", "failover": "the pauses",
+                     "links": "the slow link", "zones": "the zones"}
 
 BUILDS = {"shipped": "built like the packages"}
 
