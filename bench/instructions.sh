@@ -8,6 +8,7 @@
 #   put_*, get_*   by role, on a cluster in one thread: 100-byte values, 32 in
 #                  flight, three shards with one primary
 #   lone_*         at the primary, with one in flight
+#   long_put_all   a put of 64 KiB, all roles; most of it is copies and checksums
 #   spread_get_all a get while they spread over the replicas, all roles
 #   idle21_*       at the primary, beside 21 idle shards; at most 1.1 times as many
 #   batch10_all    a batch of 10 puts on one shard, all roles; at most puts10_all
@@ -55,7 +56,7 @@ trap 'rm -rf "$work"' EXIT
 count() { # name operations flags...: writes the counts by role to $work/name
   valgrind -q --tool=callgrind --toggle-collect=measured \
     --callgrind-out-file="$work/out" \
-    "$program" --operations "$2" --records 20000 "${@:3}" 2>"$work/log" || {
+    "$program" --operations "$2" --records "${RECORDS:-20000}" "${@:3}" 2>"$work/log" || {
     tail -5 "$work/log" >&2
     exit 1
   }
@@ -84,6 +85,7 @@ count_dump() {
 
 count plain 20000
 count lone 3000 --depth 1
+RECORDS=100 count long 300 --depth 4 --value-bytes 65536
 count spread 20000 --spread
 count idle 20000 --idle-shards 21
 count puts 20000 --shards 1 --depth 30
@@ -95,6 +97,7 @@ count batch 2000 --shards 1 --depth 3 --batch 10
   awk '/^put/ { sum += $2 } END { print "puts10_all", 10 * sum }' "$work/puts"
   awk '/^put/ { sum += $2 } END { print "batch10_all", sum }' "$work/batch"
   awk '/^get/ { sum += $2 } END { print "spread_get_all", sum }' "$work/spread"
+  awk '/^put/ { sum += $2 } END { print "long_put_all", sum }' "$work/long"
   count_dump
   bench/gateway_instructions.sh "$build"
 } | sort >"$work/counts"
