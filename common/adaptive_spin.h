@@ -81,6 +81,8 @@ class AdaptiveSpin {
   bool sleeps_at_once() const {
     return window_ns_ == 0 || (budget_ && !budget_->has_credit());
   }
+  // Returns true if another thread has taken the last offer.
+  bool is_crowded() const { return crowded_; }
   int64_t window_ns() const { return window_ns_; }
 
  private:
