@@ -1,6 +1,6 @@
 // Writes that wait: for the window, for a segment, for a free slot. Copies,
-// because the receive buffer they came in is gone by then. A value that lies in
-// a buffer of its own stays there.
+// because the receive buffer they came in is gone by then. A value that has a
+// buffer of its own waits there.
 //
 // Bounded; past the bound the client is told kResourceExhausted. Kept in order,
 // and while anything waits, later writes of the shard wait behind it.
@@ -25,6 +25,10 @@ class OwnedWrite {
     if (write.value_owner != nullptr) {
       value_owner_ = *write.value_owner;
       write_.value_owner = &value_owner_;
+      char* const buffer = reinterpret_cast<char*>(value_owner_.get());
+      if (write.expected.empty() && write.value.data() != buffer) {
+        write_.value = {buffer, write.value.copy(buffer, write.value.size())};
+      }
       return;
     }
     value_ = write.value;

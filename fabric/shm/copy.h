@@ -20,6 +20,28 @@ inline bool IsWordCopy(const void* shared, size_t length_bytes) {
          reinterpret_cast<uintptr_t>(shared) % 8 == 0;
 }
 
+// A long copy mostly leaves or enters a log, which is not in the caches, and
+// the processor's own prefetcher stops at each page. A prefetch never faults,
+// so it may reach beyond the end, where the next record will be.
+inline constexpr size_t kCopyAheadBytes = 4096;
+inline constexpr size_t kLongCopyBytes = 2 * kCopyAheadBytes;
+
+[[gnu::noinline]] inline void CopyLong(std::byte* to, const std::byte* from,
+                                       size_t length_bytes) {
+  constexpr size_t kLineBytes = 64;
+  constexpr int kForReading = 0;
+  constexpr int kIntoSecondLevel = 1;
+  size_t at = 0;
+  for (; length_bytes - at >= kLineBytes; at += kLineBytes) {
+    __builtin_prefetch(from + at + kCopyAheadBytes, kForReading,
+                       kIntoSecondLevel);
+    __builtin_prefetch(to + at + kCopyAheadBytes, kForReading,
+                       kIntoSecondLevel);
+    std::memcpy(to + at, from + at, kLineBytes);
+  }
+  std::memcpy(to + at, from + at, length_bytes - at);
+}
+
 inline void CopyIn(std::byte* shared, const void* from, size_t length_bytes) {
   if (IsWordCopy(shared, length_bytes)) {
 #pragma GCC unroll 8
@@ -32,7 +54,11 @@ inline void CopyIn(std::byte* shared, const void* from, size_t length_bytes) {
     return;
   }
   std::atomic_thread_fence(std::memory_order_release);
-  std::memcpy(shared, from, length_bytes);
+  if (length_bytes >= kLongCopyBytes) {
+    CopyLong(shared, static_cast<const std::byte*>(from), length_bytes);
+  } else {
+    std::memcpy(shared, from, length_bytes);
+  }
   std::atomic_thread_fence(std::memory_order_release);
 }
 

@@ -39,6 +39,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "common/check.h"
 #include "fabric/fabric.h"
 #include "fabric/shm/layout.h"
 #include "fabric/shm/mapping.h"
@@ -105,13 +106,24 @@ class WriterSlot {
   bool Enter() {
     __atomic_exchange_n(&slot_->busy, 1, __ATOMIC_SEQ_CST);
     if (__builtin_expect(Valid(), 1)) return true;
-    __atomic_store_n(&slot_->busy, 0, __ATOMIC_RELEASE);
+    __atomic_store_n(&slot_->busy, held_, __ATOMIC_RELEASE);
     return false;
   }
   // False: revoked; what was copied must not be reported as done.
   bool Leave() {
-    __atomic_exchange_n(&slot_->busy, 0, __ATOMIC_SEQ_CST);
+    __atomic_exchange_n(&slot_->busy, held_, __ATOMIC_SEQ_CST);
     return Valid();
+  }
+  // As Enter, but the slot stays busy until Release, even if copies enter and
+  // leave meanwhile.
+  bool Hold() {
+    WHALE_CHECK(held_ == 0);
+    held_ = Enter() ? 1 : 0;
+    return held_ != 0;
+  }
+  void Release() {
+    held_ = 0;
+    Leave();
   }
   // For readers, before and after.
   bool Valid() const {
@@ -125,6 +137,7 @@ class WriterSlot {
  private:
   GuardHeader* header_ = nullptr;
   GuardSlot* slot_ = nullptr;
+  decltype(GuardSlot::busy) held_ = 0;  // what `busy` is between copies
   uint64_t incarnation_ = 0;
 };
 

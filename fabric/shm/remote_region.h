@@ -41,6 +41,13 @@ class RemoteRegion {
     std::atomic_thread_fence(std::memory_order_acquire);  // after the copy
     return slot_.Valid();
   }
+  // As Enter and Leave, but other work may be done in between. Returns false if
+  // the range is revoked, or may not be both read and written.
+  bool BeginLoan(const Grant& grant) {
+    return may_read_ && may_write_ && grant.address <= length_bytes_ &&
+           grant.length_bytes <= length_bytes_ - grant.address && slot_.Hold();
+  }
+  void EndLoan() { slot_.Release(); }
   std::byte* At(uint64_t address) const { return base_ + address; }
 
  private:

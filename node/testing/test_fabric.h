@@ -30,6 +30,7 @@ class TestFabric final : public fabric::Fabric {
   std::vector<Sent> sent;
   std::vector<fabric::ConnectionId> closed;
   std::vector<fabric::ConnectionId> sending;  // whose peers' bytes arrive
+  std::string lent;  // what Borrow shows of every grant; empty: it refuses
 
   // Takes the oldest request that `connection` posted.
   // REQUIRES: there is one.
@@ -95,6 +96,11 @@ class TestFabric final : public fabric::Fabric {
       posted.push_back({connection, request});
     }
     return fabric::PostResult::kOk;
+  }
+  bool Borrow(fabric::ConnectionId, const fabric::Grant&,
+              absl::FunctionRef<void(const std::byte*)> use) override {
+    if (!lent.empty()) use(reinterpret_cast<const std::byte*>(lent.data()));
+    return !lent.empty();
   }
   std::byte* BeginMessage(fabric::ConnectionId, size_t length_bytes) override {
     message_.resize(length_bytes);
