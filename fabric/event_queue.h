@@ -24,7 +24,7 @@ struct QueuedEvent {
 class EventQueue {
  public:
   bool empty() const { return head_ == tail_; }
-  QueuedEvent& Push() {
+  [[gnu::always_inline]] QueuedEvent& Push() {
     if (empty()) head_ = tail_ = 0;  // the same few slots stay in the cache
     if (tail_ - head_ > mask_) Grow();
     QueuedEvent& slot = slots_[tail_++ & mask_];

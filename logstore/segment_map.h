@@ -50,7 +50,9 @@ class SegmentMap {
     return base;
   }
   // REQUIRES: the segment of `lsn` is there.
-  std::byte* At(Lsn lsn) const { return Base(NumberOf(lsn)) + OffsetIn(lsn); }
+  [[gnu::always_inline]] std::byte* At(Lsn lsn) const {
+    return Base(NumberOf(lsn)) + OffsetIn(lsn);
+  }
   void Add(uint64_t number, std::byte* base);
   void Remove(uint64_t number);
   // The least number >= `number` that is there; 0 if none is.
