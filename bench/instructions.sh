@@ -118,6 +118,8 @@ if [[ $record -eq 1 ]]; then
   cat "$budget"
   exit 0
 fi
+join -v 2 <(grep -v '^#' "$budget" | sort) "$work/counts" |
+  sed '/^gateway_multi/d; s/$/ has no budget: record one with --record/'
 join <(grep -v '^#' "$budget" | sort) "$work/counts" |
   awk -v allowed="$allowed_percent" '
     BEGIN { printf "%-20s %10s %10s %8s\n", "instructions", "budget", "now", "" }
