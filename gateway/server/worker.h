@@ -45,7 +45,6 @@ struct Guest {
   std::unique_ptr<fabric::tcp::Stream> stream;
   uint64_t id = 0;
   std::string address;
-  bool is_trusted = false;  // has the gateway's own rights
   bool is_on_sentinel_port = false;
   // Not empty: it only gets this reply, and does not count in Facts::clients.
   std::string refusal;

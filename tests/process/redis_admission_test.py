@@ -26,6 +26,7 @@ from support.processes import DEADLINE_SECONDS, http_get, pause, run, wait_for  
 REDIS, HTTP = PORT + 1, PORT + 2
 FULL = b"-ERR max number of clients reached\r\n"
 TOKENS = [f"{i:02d}" * 16 for i in range(17)]
+LOGIN = f"AUTH {TOKENS[0]}"
 
 
 def say(connection, line):
@@ -139,7 +140,7 @@ class AdmissionTest(TestCase):
         def admitted():
             with contextlib.suppress(OSError):
                 connection = self.connect_with_tls()
-                return connection if say(connection, "PING") == b"+PONG\r\n" else None
+                return connection if say(connection, LOGIN) == b"+OK\r\n" else None
         first = wait_for("the first client", admitted)
         # Those that never begin a handshake are closed, too.
         for silent in [self.connect() for _ in range(50)]:
@@ -153,7 +154,7 @@ class AdmissionTest(TestCase):
         cluster = self.secure_cluster()
         self.start_gateway(cluster, *self.secure)
         probe = self.connect()
-        self.assertEqual(say(self.connect_with_tls(), "PING"), b"+PONG\r\n")
+        self.assertEqual(say(self.connect_with_tls(), LOGIN), b"+OK\r\n")
         probe.shutdown(socket.SHUT_WR)
         while probe.recv(4096):
             pass
@@ -190,6 +191,17 @@ class AdmissionTest(TestCase):
                 while plaintext.recv(4096):
                     pass
         self.assertLess(wait_for("a line", lines), 20)
+
+    def test_with_tokens_even_the_gateways_own_user_needs_one(self):
+        group = run("id", "-gn").stdout.decode().strip()
+        self.start_gateway(self.secure_cluster(), *self.secure, "--socket-group", group)
+        client = self.connect_with_tls()
+        for attempt in "PING", "AUTH " + "x" * 32, 'AUTH ""', "HELLO 2 AUTH default wrong":
+            self.assertRegex(say(client, attempt), b"^-(NOAUTH|WRONGPASS)")
+            for command in "GET key", "SET key value", "CLIENT LIST":
+                self.assertRegex(say(client, command), b"^-NOAUTH")
+        self.assertEqual(say(client, LOGIN), b"+OK\r\n")
+        self.assertEqual(say(client, "GET key"), b"$-1\r\n")
 
     def test_sixteen_tokens_work_and_the_next_is_logged(self):
         self.start_gateway(self.secure_cluster(), *self.secure)

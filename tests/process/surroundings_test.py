@@ -226,7 +226,8 @@ class SurroundingsTest(TestCase):
         cluster.start_gateway(GATEWAY, *tls_flags(cluster.access),
                               "--token-file", cluster.access / "read-write.token")
         self.connected = self.enterContext(redis.Redis(
-            "127.0.0.1", GATEWAY, socket_timeout=DEADLINE_SECONDS))
+            "127.0.0.1", GATEWAY, socket_timeout=DEADLINE_SECONDS,
+            password=(cluster.access / "read-write.token").read_text().strip()))
         self.expect_connected_client("before")
         return cluster
 

@@ -35,7 +35,7 @@ def present(generation, *roles):
         replace(role, token(role, generation))
 
 
-def redis_sets(port, password=None):
+def redis_sets(port, password):
     try:
         with redis.Redis("127.0.0.1", port, password=password) as client:
             return client.set("key", "value")
@@ -92,7 +92,9 @@ def main(cluster):
     for _ in range(2):
         wait_for("a new key", lambda: not cluster.tool("admin", "rotate-key", code=None).returncode)
     cluster.wait_until_served_by(1)
-    wait_for("the gateway's own rights", lambda: redis_sets(port))
+    assert not redis_sets(port, None), "a client without a token gets the gateway's rights"
+    wait_for("the gateway's own rights",
+             lambda: cluster.samples(GATEWAY, "whale_gateway_ready") == [1])
 
 
 whale = os.path.abspath(sys.argv[1])

@@ -31,17 +31,19 @@ void WarnOfIdleFlags(const RedisFlags& flags, const Options& options) {
     warn("--metrics-host has no effect without --metrics-port");
   }
   const ClientOptions& cluster = flags.gateway.cluster;
-  if (options.Given("socket-group") && cluster.allow_plaintext &&
-      cluster.token.empty()) {
-    warn("--socket-group has no effect with --allow-plaintext and no token");
-  }
-  if (flags.gateway.script_timeout == absl::ZeroDuration()) {
-    warn(
-        "--script-timeout 0 ends every script at once; it is not \"no limit\"");
+  if (!flags.gateway.socket_group.empty() &&
+      options.HasArgument("--socket-group") &&
+      (cluster.allow_plaintext || !cluster.token.empty())) {
+    warn("--socket-group has no effect with a token or --allow-plaintext");
   }
 }
 
 int RunRedis(RedisFlags* flags, const Options& options) {
+  if (flags->gateway.script_timeout == absl::ZeroDuration()) {
+    return PrintError(absl::InvalidArgumentError(
+        "--script-timeout 0 would end every script at once; for no practical "
+        "limit, give a long time such as 24h"));
+  }
   const auto security = ClientSecurityOf(flags->cluster.security);
   if (!security.ok()) return PrintError(security.status());
   flags->cluster.security.token_file.clear();  // a pipe can be read only once
