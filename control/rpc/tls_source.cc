@@ -69,33 +69,31 @@ void TlsSource::AddUse(const CertificateUse& use) {
   use_.calls |= use.calls;
   use_.serves |= use.serves;
   use_.hosts.insert(use.hosts.begin(), use.hosts.end());
+  use_.listening_hosts.insert_range(use.listening_hosts);
 }
 
-CertificateFaults TlsSource::Faults() {
-  std::unique_lock lock(mutex_);
-  const std::shared_ptr<const Certificates> current = current_;
-  const CertificateUse use = use_;
-  lock.unlock();
-  return FaultsOf(files_, current->pem, use);
+CertificateUse TlsSource::use() {
+  const std::lock_guard lock(mutex_);
+  return use_;
 }
 
-absl::Status TlsSource::CheckRenewal(const Certificates& next, absl::Time now) {
+absl::Status TlsSource::CheckSuccessor(const Certificates& next,
+                                       absl::Time now) {
   // Peers never see the CAs that this process trusts, so those may change in
   // any way.
-  const absl::Time end = std::min(current_->expiry, current_->ca_expiry);
-  if (now >= end || next.pem.certificate == current_->pem.certificate) {
+  if (next.pem.certificate == current_->pem.certificate) {
     return absl::OkStatus();
   }
-  std::unique_lock lock(mutex_);
-  const CertificateUse use = use_;
-  lock.unlock();
-  const CertificateFaults known = FaultsOf(files_, current_->pem, use);
-  for (const auto& [subject, text] : FaultsOf(files_, next.pem, use)) {
-    if (known.contains(subject)) continue;
-    recheck_at_ = std::min(recheck_at_, end);
-    return absl::InvalidArgumentError(text);
-  }
-  return absl::OkStatus();
+  const absl::Status status =
+      CheckRenewal(files_, current_->pem, next.pem, use());
+  if (status.ok()) return status;
+  // A trial can also fail because the machine is short of time or descriptors.
+  recheck_at_ = std::min(recheck_at_, now + absl::Minutes(1));
+  // The libraries count whole seconds, on a clock that lags a little.
+  const absl::Time end =
+      std::min(current_->expiry, current_->ca_expiry) + absl::Seconds(2);
+  if (now < end) recheck_at_ = std::min(recheck_at_, end);
+  return status;
 }
 
 absl::Status TlsSource::Read(absl::Time now) {
@@ -112,7 +110,7 @@ absl::Status TlsSource::Read(absl::Time now) {
     verdict_ = fabric::tcp::TlsContext::Create(certificates->pem).status();
   }
   if (verdict_.ok() && current_ != nullptr) {
-    verdict_ = CheckRenewal(*certificates, now);
+    verdict_ = CheckSuccessor(*certificates, now);
   }
   if (!verdict_.ok()) return verdict_;
   const std::lock_guard lock(mutex_);

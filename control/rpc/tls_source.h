@@ -3,8 +3,8 @@
 //
 // followed_files.h says who reads them, and when. Files that fail the checks
 // change nothing, so they may be replaced one by one. Neither does a
-// certificate with a fault (certificate_use.h) that the one in use does not
-// have, until that one expires.
+// certificate that fails a trial handshake (certificate_use.h) which the one in
+// use still passes.
 //
 // Thread-safety: all functions from any thread. No caller waits for another
 // caller's reading.
@@ -39,14 +39,14 @@ class TlsSource final : public FollowedFiles {
 
   // Adds to what the process does with the certificate.
   void AddUse(const CertificateUse& use);
-  // Of the certificate in use.
-  CertificateFaults Faults();
+  CertificateUse use();
+  const TlsFiles& files() const { return files_; }
 
  private:
   explicit TlsSource(TlsFiles files);
   absl::Status Read(absl::Time now) override;
   // Why `next` must not replace the current certificates; else OK.
-  absl::Status CheckRenewal(const Certificates& next, absl::Time now);
+  absl::Status CheckSuccessor(const Certificates& next, absl::Time now);
 
   const TlsFiles files_;  // absolute, because the program may call chdir
 

@@ -49,36 +49,65 @@ TEST_F(TlsSourceTest, BundleNeedsOneValidCaInAnyPlace) {
   EXPECT_THAT(WhyRefused(), HasSubstr("/ca has expired"));
 }
 
-TEST_F(TlsSourceTest, RenewalThatPeersWouldRefuseWaitsUntilTheOldOneExpires) {
+TEST_F(TlsSourceTest, RenewalThatPeersWouldRefuseChangesNothing) {
+  const CertificateUse use{
+      .calls = true, .serves = true, .hosts = {"127.0.0.1"}};
   const std::pair<TcpTls, std::string> renewals[] = {
       {MakeTestTls({.purposes = "serverAuth"}), "usage clientAuth"},
       {MakeTestTls({.purposes = "clientAuth"}), "usage serverAuth"},
       {MakeTestTls({.names = "IP:127.0.0.2"}), "is not for 127.0.0.1"},
-      {{first_.ca, second_.certificate, second_.key}, "does not lead to a CA"}};
+      {MakeTestTls({.rsa_bits = 1024}), "trial handshake"},
+      {{first_.ca, second_.certificate, second_.key}, "up to a CA in"}};
+  EXPECT_THAT(FaultsOf(files_, first_, use), ::testing::IsEmpty());
   for (const auto& [renewal, cause] : renewals) {
-    const TcpTls old = MakeTestTls({.seconds_left = 3600});
-    Write(old);
+    Write(first_);
     const auto source = *TlsSource::Open(files_);
-    source->AddUse({.calls = true, .serves = true, .hosts = {"127.0.0.1"}});
-    EXPECT_TRUE(source->Faults().empty());
+    source->AddUse(use);
     Write(renewal);
-    EXPECT_THAT(WhyRefused(absl::Minutes(1)), HasSubstr(cause));
     EXPECT_EQ(source->Current(now_ + absl::Minutes(2))->pem.certificate,
-              old.certificate);
-    EXPECT_FALSE(source->problem().ok());
-    EXPECT_EQ(source->Current(now_ + absl::Hours(2))->pem.certificate,
-              renewal.certificate);
-    EXPECT_EQ(source->Faults().size(), 1U);
+              first_.certificate);
+    EXPECT_THAT(std::string(source->problem().message()), HasSubstr(cause));
   }
 }
 
+TEST_F(TlsSourceTest, AnyRenewalIsBetterThanAnExpiredCertificate) {
+  EXPECT_EQ(
+      CheckRenewal(files_, MakeTestTls({.seconds_left = -60}),
+                   MakeTestTls({.names = "IP:127.0.0.2"}),
+                   {.calls = true, .serves = true, .hosts = {"127.0.0.1"}}),
+      absl::OkStatus());
+}
+
 TEST_F(TlsSourceTest, RenewalNeedsOnlyWhatIsUsedAndWhatTheOldOneHas) {
-  Write(MakeTestTls({.names = "DNS:*.whale.test"}));
-  const auto source = *TlsSource::Open(files_);
-  source->AddUse({.calls = true, .hosts = {"db1.whale.test.", "elsewhere"}});
-  EXPECT_EQ(source->Faults().size(), 1U);
-  Write(MakeTestTls({.names = "DNS:db1.whale.test", .purposes = "clientAuth"}));
-  EXPECT_EQ(WhyRefused(absl::Minutes(1)), "");
+  const TcpTls wild = MakeTestTls({.names = "DNS:*.whale.test"});
+  const CertificateUse use{.serves = true,
+                           .hosts = {"db1.whale.test.", "elsewhere"}};
+  EXPECT_THAT(FaultsOf(files_, wild, use),
+              ::testing::ElementsAre(HasSubstr("is not for elsewhere")));
+  EXPECT_EQ(CheckRenewal(files_, wild,
+                         MakeTestTls({.names = "DNS:db1.whale.test",
+                                      .purposes = "serverAuth"}),
+                         use),
+            absl::OkStatus());
+  EXPECT_EQ(CheckRenewal(files_, wild, MakeTestTls({.purposes = "clientAuth"}),
+                         {.calls = true}),
+            absl::OkStatus());
+}
+
+TEST_F(TlsSourceTest, RenewalKeepsTheNamesThatPeersMayUse) {
+  const TcpTls old = MakeTestTls({.names = "DNS:a.test,DNS:b.test,IP:::1"});
+  const auto why = [&](const std::string& names, const CertificateUse& use) {
+    return std::string(
+        CheckRenewal(files_, old, MakeTestTls({.names = names}), use)
+            .message());
+  };
+  const CertificateUse local{.serves = true, .listening_hosts = {"::1"}};
+  EXPECT_EQ(why("IP:::1", local), "");
+  EXPECT_THAT(why("DNS:a.test", local), HasSubstr("is not for ::1"));
+  CertificateUse open{.serves = true, .listening_hosts = {"0.0.0.0"}};
+  EXPECT_THAT(why("DNS:a.test,IP:::1", open), HasSubstr("is not for b.test"));
+  open.hosts = {"a.test"};
+  EXPECT_EQ(why("DNS:a.test", open), "");
 }
 
 TEST_F(TlsSourceTest, OwnCaMayLeaveTheBundleBeforeTheCertificateIsReplaced) {

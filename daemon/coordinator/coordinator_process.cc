@@ -144,7 +144,7 @@ absl::Status RunCoordinator(const CoordinatorOptions& options) {
   RaiseOpenFileLimit();
   WHALE_ASSIGN_OR_RETURN(const auto certificates,
                          CertificateWatch::Start(options.security.tls));
-  certificates->ServesAt({options.advertise});
+  certificates->ServesAt({options.advertise}, {options.listen.Text()});
   control::ServerSecurity security = options.security;
   if (!security.tokens_file.empty()) {
     WHALE_ASSIGN_OR_RETURN(

@@ -35,8 +35,17 @@ absl::StatusOr<std::unique_ptr<gateway::Gateway>> StartGatewayWhenReady(
 }
 
 // Returns the signal that ends the process, or 0 if the cluster was replaced.
-int WaitWhileGatewayServes(const gateway::Gateway& gateway) {
+// `served` has the certificate that clients see, and is null without TLS.
+int WaitWhileGatewayServes(const gateway::Gateway& gateway,
+                           CertificateWatch* served) {
+  const auto& sentinel = gateway.facts().sentinel;
   while (!gateway.is_cluster_replaced()) {
+    // A gateway learns its own entry in --sentinel-peers by asking all of them.
+    for (const gateway::Peer& peer : sentinel.view().peers) {
+      if (served != nullptr && peer.report.id == sentinel.id) {
+        served->ServesAt({}, {peer.listed.Text()});
+      }
+    }
     const int signal = WaitForSignal(absl::Milliseconds(250));
     if (signal == SIGHUP) {
       ReopenLog();
@@ -71,7 +80,8 @@ absl::Status RunGateway(const gateway::GatewayOptions& options,
   if (options.tls) {
     // Only the host matters, and the flag may leave out the port.
     const HostPort advertised{options.sentinel.advertised.host, 1};
-    certificates->ServesAt({advertised.Text()});
+    certificates->ServesAt({advertised.Text()}, {options.listen.Text()});
+    if (options.also_on_ipv6_loopback) certificates->ServesAt({}, {"[::1]:0"});
   }
   const TokenWatch tokens(options.token_source);
   gateway::GatewayOptions with_version = options;
@@ -97,7 +107,8 @@ absl::Status RunGateway(const gateway::GatewayOptions& options,
                                   : groups},
          {"several_groups",
           options.refuses_cross_group ? "refused" : "not atomic"}});
-    const int signal = WaitWhileGatewayServes(*gateway);
+    const int signal = WaitWhileGatewayServes(
+        *gateway, options.tls ? certificates.get() : nullptr);
     if (signal != 0) {
       Log(LogLevel::kInfo, "stopping", {{"signal", strsignal(signal)}});
     } else {

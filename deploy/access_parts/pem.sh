@@ -13,6 +13,8 @@ has_usage() { is_signed "$1" "$2" "ssl${3%Auth}"; } # CERTIFICATE CA serverAuth|
 
 has_name() { # CERTIFICATE HOST
   case $2 in *:*) check=-checkip ;; *[!0-9.]*) check=-checkhost ;; *) check=-checkip ;; esac
+  # openssl would take the common name, which gRPC ignores if there are any alternative names.
+  if [ $check = -checkhost ] && [ "$(names_in "$1" | cut -d: -f1 | sort -u)" = IP ]; then return 1; fi
   # A final dot only keeps the resolver from trying its search domains, and CAs leave it out.
   for spelling in "${2%.}" "$2"; do
     if openssl x509 -in "$1" -noout "$check" "$spelling" 2>/dev/null | grep -q 'does match'; then return; fi

@@ -60,6 +60,7 @@ class CertificateTest(FirstDayTest):
                 ("usage clientAuth", (NAMES, "extendedKeyUsage=serverAuth"), {}),
                 ("usage serverAuth", (NAMES, "extendedKeyUsage=clientAuth"), {}),
                 ("name host1", ("subjectAltName=DNS:host10,IP:127.0.0.1",), {}),
+                ("name host1", ("subjectAltName=IP:127.0.0.1",), {"name": "host1"}),
                 ("name 127.0.0.1", ("subjectAltName=DNS:host1",), {}),
                 ("common name whale", (NAMES,), {"name": "whale2"}),
                 ("has expired", (NAMES,), {"days": -1})):
