@@ -148,7 +148,15 @@ void BecomeGuardian(pid_t parent, int report_fd, GuardedJob* job) {
   }
   const int status = Guard(program, all, job);
   while (KillChildren()) wait(nullptr);
-  if (job != nullptr) job->has_guardian_finished = true;
+  if (job != nullptr) {
+    // A process of another user cannot be killed, but is still part of the job.
+    const timespec look = {.tv_nsec = kGuardianLookNs};
+    while (ReapChildren(program, &job->wait_status)) {
+      sigtimedwait(&all, nullptr, &look);
+      KillChildren();
+    }
+    job->has_guardian_finished = true;
+  }
   EndLike(status);
 }
 

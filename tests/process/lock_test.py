@@ -160,6 +160,29 @@ class LockTest(TestCase):
             self.assertIn(f"(pid {pids[1]})", self.children.log(name))
             self.assertTrue(Path(f"/proc/{bystander}").exists())
 
+    @unittest.skipUnless(os.geteuid() == 0, "needs root, to run a process as another user")
+    def test_the_lock_stays_while_a_process_runs_that_cannot_be_killed(self):
+        script = ('setpriv --reuid 65534 sh -c \'echo other $$; exec sleep 600\' & read _; exit 3',)
+        for name, code in ("grace", 3), ("guardian", 128 + signal.SIGKILL):
+            holder = self.children.launch(
+                name, "setpriv", "--bounding-set", "-kill", "sh", "-c", 'exec "$@" >&2', "sh",
+                *self.command_line(name, "--grace", "0s", script=script), piped=True)
+            self.await_line(name, "other")
+            other = os.pidfd_open(int(self.children.log(name).split()[1]))
+            try:
+                if name == "grace":
+                    holder.stdin.close()
+                else:
+                    os.kill(*children_of(holder.pid), signal.SIGKILL)
+                self.await_line(name, "cannot kill")
+                self.lock(name, "--max-wait", "500ms", code=1)
+                self.assertIsNone(holder.poll())
+            finally:
+                signal.pidfd_send_signal(other, signal.SIGKILL)
+                os.close(other)
+            self.assertEqual(holder.wait(DEADLINE_SECONDS), code)
+            self.lock(name, "--max-wait", "0s")
+
     def test_a_waiter_gives_up_or_is_interrupted(self):
         holder, token, pids = self.hold("a", "1h", grace="0s")
         ran = self.directory / "ran"

@@ -32,7 +32,7 @@ class LockedJob {
   void set_kill_at_ns(int64_t at_ns) { shared_->kill_at_ns = at_ns; }
 
   bool has_first_ended() const { return shared_->wait_status >= 0; }
-  // Returns true once all have ended that this user may kill.
+  // Returns true once all have ended, even those that this user cannot kill.
   bool Ended();
   // The names of those that run.
   std::string Names() const;
@@ -59,12 +59,14 @@ class LockedJob {
 
   std::vector<pid_t> Processes() const;
   std::vector<pid_t> Adopted() const;
-  void KillAdopted() const;
+  std::string KillAdopted() const;
+  bool ReapAdopted() const;
 
   GuardedJob* shared_;  // lives as long as this process
   // Children from before the exec, as of `whale lock ... > >(tee log)`.
   std::vector<pid_t> inherited_;
   ChildProcess child_;
+  bool has_lost_guardian_ = false;
   bool has_ended_ = false;
   bool is_killed_ = false;
   // All signals are taken that came while the first process lived.
