@@ -66,11 +66,14 @@ absl::Status Volume::Delete(const ClientOptions& client, std::string_view name,
   };
   WHALE_RETURN_IF_ERROR(session->TakeOver({.admit = admit, .discards = true}));
   const volume::Found& found = session->takeover().found();
+  uint64_t freed_pages = 0;
   WHALE_RETURN_IF_ERROR(volume::DeleteOldPages(
       session.get(), {.total_bytes = volume::InfoOf(name, found.head).bytes,
-                      .progress = progress}));
-  return found.loss.ok() ? volume::CheckExists(session->access(), found)
-                         : absl::OkStatus();
+                      .progress = progress,
+                      .freed_pages = &freed_pages}));
+  return found.loss.ok() && freed_pages == 0
+             ? volume::CheckExists(session->access(), found)
+             : absl::OkStatus();
 }
 
 }  // namespace whale

@@ -254,8 +254,9 @@ class VmTest(unittest.TestCase):
         self.refused("qemu-img convert", "--disk", str(image))
         self.cluster.command("volume", "create", self._testMethodName,
                              "--size", "1MiB").check_returncode()
-        image.write_bytes(bytes(1000))
-        self.assertEqual(self.start("--disk", str(image)).start["disk_bytes"], 1024)
+        image.write_bytes(b"\x1f\x8b\x08" + bytes(997))
+        self.refused("format gzip.*--raw", "--disk", str(image))
+        self.assertEqual(self.start("--disk", str(image), "--raw").start["disk_bytes"], 1024)
 
 
 if __name__ == "__main__":

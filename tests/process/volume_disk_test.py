@@ -176,12 +176,14 @@ class DiskTest(ClusterTest):
     def test_standbys_wait_until_a_writer_without_the_flag_has_stopped(self):
         group = self.standbys(socket=lambda number: f"{number}.sock")
         self.await_service(group)
-        plain = self.serve("--socket", "plain.sock", "--takeover-after", "1s")
+        self.expect(WHALE, "volume", "serve", self.volume, "--socket", "plain.sock",
+                    "--takeover-after", "1s", code=2, says="need --standby")
+        plain = self.serve("--socket", "plain.sock")
         wait_for("the warnings", lambda: all(
             "never taken over" in group.log(number) for number in range(3)))
         self.io("write -f -P 4 0 4k")
         plain.terminate()
-        self.finish(plain, says="--takeover-after has no effect")
+        self.finish(plain)
         wait_for("a takeover", lambda: sum(group.turns()) == 2)
 
     def test_qemu_img_copies_an_image_in_and_out(self):

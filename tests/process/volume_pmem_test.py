@@ -121,10 +121,10 @@ class PmemTest(ClusterTest):
         self.finish(old, code=2, says="another writer")
         self.assert_has(found, acknowledged())
 
-    def script(self, pool, text):
+    def script(self, pool, text, *flags):
         """Runs a shell script, in which $0 is the bank."""
         return self.start(WHALE, "volume", "run", "--volume", self.volume, "--pool", pool,
-                          "--quiet", "--", "sh", "-c", text, BANK)
+                          "--quiet", *flags, "--", "sh", "-c", text, BANK)
 
     def test_a_run_that_was_replaced_stays_replaced(self):
         old = self.script("host1", '"$0" host1 1 1; echo; read _; "$0" host1 1 1; sleep 999')
@@ -140,7 +140,8 @@ class PmemTest(ClusterTest):
     def test_a_program_that_cannot_run_fences_nobody(self):
         bank = self.start_bank("host1")
         self.finish(self.script("host2", "exit 5"), code=5, says="nothing was mirrored")
-        self.finish(self.script("host2", '"$0" typo 1 1'), code=2, says="typo is not mirrored")
+        self.finish(self.script("host2", '"$0" typo 1 1'), code=2, says="--allow-other-pools")
+        self.assertFalse(os.path.exists("typo"))
         before = acknowledged()
         wait_for("more transactions", lambda: bank.poll() or min(acknowledged()) > max(before) + 2)
         self.assertIsNone(bank.poll())
@@ -158,6 +159,15 @@ class PmemTest(ClusterTest):
         self.finish(self.script("pool", '"$0" pool 0 0; env -u LD_PRELOAD "$0" pool 1 1'),
                     code=2, says="without mirroring")
         self.assertEqual(self.recover("host2"), [1, 0, 0, 0])
+
+    def test_other_pools_need_a_flag(self):
+        self.finish(self.script("pool", '"$0" pool 1 1 && "$0" cache 1 1', "--allow-other-pools"),
+                    says="cache is not mirrored")
+        self.assertEqual(self.recover("host2"), [1, 0, 0, 0])
+
+    def test_program_that_creates_its_pool_without_the_library_is_ended(self):
+        self.finish(self.script("pool", f'env -u LD_PRELOAD "$0" pool 1 {FOREVER}'),
+                    code=2, says="without mirroring")
 
     def test_what_the_close_persists_is_mirrored(self):
         self.finish(self.script("pool", 'PMEMOBJ_CONF=stats.enabled=both "$0" pool 1 9'))

@@ -2,6 +2,7 @@
 #include "whale/volume.h"
 
 #include <csignal>
+#include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <span>
@@ -23,6 +24,7 @@
 #include "tools/volume/import_file.h"
 #include "volume/export.h"
 #include "volume/import.h"
+#include "volume/old_pages.h"
 
 namespace whale::tools {
 namespace {
@@ -32,6 +34,7 @@ struct VolumeCommandFlags {
   uint64_t size_bytes = 0;
   bool replace = false;
   bool exact = false;
+  bool raw = false;
   bool accept_loss = false;
   bool quiet = false;
   bool json = false;
@@ -91,12 +94,31 @@ absl::Status CreateVolume(const VolumeCommandFlags& flags,
 
 absl::Status ListVolumes(const VolumeCommandFlags& flags,
                          const ClientOptions& client) {
+  // In this order, an import that finishes meanwhile is listed as a volume.
+  WHALE_ASSIGN_OR_RETURN(auto unfinished,
+                         volume::FindUnfinishedImports(client));
   WHALE_ASSIGN_OR_RETURN(const auto volumes, Volume::List(client));
+  std::map<std::string, VolumeInfo> by_name;
+  for (const auto& [name, bytes] : unfinished) by_name[name].name = name;
+  for (const VolumeInfo& info : volumes) by_name[info.name] = info;
   Table table({"NAME", "SIZE", "STATE", "ID"});
-  for (const VolumeInfo& info : volumes) {
-    if (flags.json) Print(VolumeJson(info).dump() + "\n");
-    table.Add({info.name, info.bytes == 0 ? "-" : HumanBytes(info.bytes),
-               info.is_lost ? "data loss" : "ok", info.id});
+  for (const auto& [name, info] : by_name) {
+    nlohmann::ordered_json json = VolumeJson(info);
+    json["unfinished_bytes"] = unfinished[name];
+    if (flags.json) Print(json.dump() + "\n");
+    const bool is_volume = info.is_lost || info.bytes != 0;
+    table.Add({name, info.bytes == 0 ? "-" : HumanBytes(info.bytes),
+               !is_volume     ? "unfinished"
+               : info.is_lost ? "data loss"
+                              : "ok",
+               info.id});
+    if (unfinished[name] == 0 || flags.json) continue;
+    PrintNote(absl::StrCat("volume list: an unfinished import or delete of ",
+                           name, " takes ", HumanBytes(unfinished[name]),
+                           "; if it no longer runs, ",
+                           is_volume ? "the next import of that volume"
+                                     : "`whale volume delete " + name + "`",
+                           " frees the space"));
   }
   if (!flags.json) Print(table.Text());
   return absl::OkStatus();
@@ -130,6 +152,7 @@ absl::Status ImportVolume(const VolumeCommandFlags& flags,
   WHALE_ASSIGN_OR_RETURN(
       ImportFile file,
       ImportFile::Open(flags.file, flags.size_bytes, flags.exact));
+  if (!flags.raw) WHALE_RETURN_IF_ERROR(file.CheckIsRaw());
   const Progress timer("import", /*is_quiet=*/true);
   CatchImportInterrupts();
   const auto read = [&file](uint64_t offset, std::span<char> buffer) {
@@ -239,9 +262,11 @@ void RegisterVolume(Program& program) {
       "size", &SetUpVolumeCommand(&create, CreateVolume)->size_bytes,
       "size of the volume, up to 1 TiB; required");
 
-  SetUpVolumeCommand(&program.Add("volume list", "Prints the volumes",
-                                  "With --json, one object per line."),
-                     ListVolumes);
+  SetUpVolumeCommand(
+      &program.Add("volume list", "Prints the volumes",
+                   "It also shows imports that still run or were killed, whose "
+                   "pages take space. With --json, one object per line."),
+      ListVolumes);
 
   SetUpVolumeCommand(
       &program.Add("volume delete", "Deletes a volume",
@@ -269,6 +294,9 @@ void RegisterVolume(Program& program) {
   from_file.options.AddFlag(
       "exact", &flags->exact,
       "fail, and replace nothing, if the file is shorter than --size");
+  from_file.options.AddFlag("raw", &flags->raw,
+                            "take the file's bytes even if it looks "
+                            "compressed, or like another format of image");
   from_file.options.AddArgument(
       "FILE", &flags->file,
       "raw image or block device, or - for standard input");

@@ -81,6 +81,7 @@ class PoolMirror final : public Mirror {
 
   Opening BeforeOpen(const OpenRequest& request) override {
     if (!IsToBeMirrored(request)) return Opening::kUnmirrored;
+    state().has_begun_open = true;
     if (!TakeTurn()) return Opening::kBusy;
     std::error_code error;
     const bool exists = std::filesystem::exists(pool_path(), error);
@@ -201,6 +202,13 @@ class PoolMirror final : public Mirror {
     const std::string path = std::filesystem::weakly_canonical(
         std::filesystem::absolute(request.path, error), error);
     if (path == pool_path() && !request.is_copy_on_write) return true;
+    // With copy-on-write, the program expects no change to be durable.
+    if (!request.is_copy_on_write && !state().allows_other_pools) {
+      Fail(absl::StrCat("the program opens the pool ", path,
+                        ", but --pool names ", pool_path(),
+                        "; correct --pool, or give --allow-other-pools if that "
+                        "pool needs no mirroring"));
+    }
     const std::lock_guard lock(lines_mutex_);
     if (told_paths_.insert(path).second) {
       Tell(absl::StrCat("warning: the pool ", path,

@@ -34,6 +34,8 @@ struct RunState {
   std::atomic<uint64_t> equal_position;  // see KnownEqual
   std::atomic<uint64_t> equal_inode;
   std::atomic<bool> volume_has_pool;
+  std::atomic<bool> allows_other_pools;  // which are not mirrored
+  std::atomic<bool> has_begun_open;      // of the mirrored pool
   std::atomic<bool> has_failed;      // a process has ended with kMirrorFailed
   std::atomic<bool> is_replaced;     // because another run has the volume
   std::atomic<bool> has_met_outage;  // is why it has failed

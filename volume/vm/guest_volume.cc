@@ -14,6 +14,7 @@
 #include "common/sparse_file.h"
 #include "common/status_macros.h"
 #include "common/unit_text.h"
+#include "volume/raw_image.h"
 #include "volume/vm/layout.h"
 
 namespace whale::vm {
@@ -95,20 +96,19 @@ absl::Status CheckFit(const RunOptions& options, const GuestHeader& header) {
 }
 
 // Returns its size, in whole sectors.
-absl::StatusOr<uint64_t> CheckDiskImage(const InputFile& image) {
+absl::StatusOr<uint64_t> CheckDiskImage(const InputFile& image,
+                                        bool takes_any) {
   const off_t bytes = lseek(image.fd(), 0, SEEK_END);
-  char magic[4] = {};
-  if (bytes <= 0 || pread(image.fd(), magic, sizeof magic, 0) < 0) {
+  std::string start(volume::kImageSignatureBytes, '\0');
+  if (bytes <= 0 || pread(image.fd(), start.data(), start.size(), 0) < 0) {
     return absl::InvalidArgumentError(
         absl::StrCat("--disk ", image.name(),
                      " is empty or has no size; make an image "
                      "with, for example: truncate -s 1G FILE"));
   }
-  if (std::memcmp(magic, "QFI\xfb", sizeof magic) == 0) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("--disk ", image.name(),
-                     " is a qcow image; make a raw one with: "
-                     "qemu-img convert -O raw"));
+  if (!takes_any) {
+    WHALE_RETURN_IF_ERROR(
+        volume::CheckRawImage("--disk " + image.name(), start));
   }
   return RoundUp(static_cast<uint64_t>(bytes), 512);
 }
@@ -153,7 +153,8 @@ absl::StatusOr<FoundGuest> FindGuest(const RunOptions& options,
   if (!options.disk_image.empty()) {
     WHALE_ASSIGN_OR_RETURN(const InputFile image,
                            InputFile::Open(options.disk_image));
-    WHALE_ASSIGN_OR_RETURN(found.header.disk_bytes, CheckDiskImage(image));
+    WHALE_ASSIGN_OR_RETURN(found.header.disk_bytes,
+                           CheckDiskImage(image, options.takes_any_image));
   }
   return found;
 }

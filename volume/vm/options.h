@@ -25,8 +25,9 @@ struct RunOptions {
   uint64_t owner = 0;  // these two as in VolumeOptions
   std::optional<uint64_t> replaces;
   QemuArguments qemu;
-  std::string preload;     // path of the library for QEMU
-  std::string disk_image;  // read only when the volume is created
+  std::string preload;           // path of the library for QEMU
+  std::string disk_image;        // read only when the volume is created
+  bool takes_any_image = false;  // even one that does not look raw
   // How long the guest runs between checkpoints, at least.
   absl::Duration interval = absl::Milliseconds(50);
   CheckpointMode checkpoint = CheckpointMode::kCopy;

@@ -188,7 +188,8 @@ class Volume {
   static absl::StatusOr<std::vector<VolumeInfo>> List(
       const ClientOptions& client);
   // Fences the writer, deletes the volume and frees its pages. Works in a full
-  // pool and after data loss. kNotFound if there is no such volume.
+  // pool and after data loss. kNotFound if there is no such volume, and no
+  // unfinished import of that name.
   static absl::Status Delete(const ClientOptions& client, std::string_view name,
                              const VolumeProgress& progress = nullptr);
   // Creates a volume with contents. It appears complete or not at all, and a
