@@ -157,7 +157,7 @@ class MovingTest(TestCase):
         etcd = self.enterContext(Etcd(self.directory, FIRST))
         values = {ALL_BYTES[1:]: ALL_BYTES * 1000, "käse".encode(): b'"a\\b"\n', b"empty": b""}
         for key, value in values.items():
-            self.cluster.tool("put", os.fsdecode(key), "-", stdin=value)
+            self.cluster.tool("put", os.fsdecode(key), "-" if value else "", stdin=value)
         self.follow_manual("whale list |", FIRST)
         found = json.loads(run("etcdctl", "--endpoints", etcd.urls[0], "--dial-timeout", "60s",
                                "--command-timeout", "60s", "get", "", "--prefix", "-wjson").stdout)

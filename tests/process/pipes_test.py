@@ -3,11 +3,15 @@
 
   pipes_test.py WHALE [TEST...]
 """
+import bz2
 import gzip
+import json
+import lzma
 import random
 import re
 import signal
 import sys
+import tarfile
 import time
 import unittest
 from pathlib import Path
@@ -83,13 +87,60 @@ class EarlyEndTest(TestCase):
         for name, start in (short, b"short"), ("/dev/null", b""):
             self.assertRegex(self.replace(start, file=name), f"warning.*only {len(start)} of.*cut")
             self.assert_volume_has(start)
-        for kind, start in ("gzip", gzip.compress(b"disk")), ("qcow", b"QFI\xfb\0\0\0\3"):
-            self.assertIn(f"has the format {kind}", self.replace(start.ljust(len(IMAGE), b"\0")))
-            self.assert_volume_has(start)
+
+    def test_images_that_are_not_raw(self):
+        self.replace(IMAGE)
+        listed = self.cluster.tool("volume", "list", "--json").stdout
+        file = self.directory / "image"
+        for kind, start in (("gzip", gzip.compress(b"disk")), ("xz", lzma.compress(b"disk")),
+                            ("bzip2", bz2.compress(b"disk", 1)), ("qcow", b"QFI\xfb\0\0\0\3"),
+                            ("tar", tarfile.TarInfo("disk.raw").tobuf())):
+            file.write_bytes(start.ljust(len(IMAGE), b"\0"))
+            for name in "-", file:
+                self.assertRegex(self.replace(file.read_bytes(), file=name, code=2),
+                                 f"has the format {kind}.*--raw")
+        self.assertEqual(self.cluster.tool("volume", "list", "--json").stdout, listed)
+        self.assertEqual(self.replace(file.read_bytes(), "--raw"), "")
+        self.assert_volume_has(start)
+
+    def test_killed_imports_are_listed_until_their_space_is_freed(self):
+        def unfinished():
+            lines = self.cluster.tool("volume", "list", "--json").stdout.splitlines()
+            return {one["name"]: one["unfinished_bytes"] for one in map(json.loads, lines)}
+
+        self.replace(IMAGE)
+        self.assertEqual(unfinished(), {"disk": 0})
+        for name in "disk", "new":
+            job = self.children.launch(name, *self.cluster.command_line(
+                "volume", "import", name, "-", "--size", "1GiB", "--replace"), piped=True)
+            job.stdin.write(IMAGE * 2)
+            job.stdin.flush()
+            wait_for("pages", lambda name=name: unfinished().get(name))
+            job.kill()
+            job.wait()
+        listed = self.cluster.tool("volume", "list")
+        self.assertRegex(listed.stdout, rb"\ndisk .* ok .*\nnew +- +unfinished\n$")
+        self.assertRegex(listed.stderr, b"of disk .*next import.*\n.*whale volume delete new")
+        self.assert_volume_has(IMAGE)
+        self.says("volume", "delete", "new")
+        self.says("volume", "delete", "new", code=1)
+        self.replace(IMAGE)
+        self.assertEqual(unfinished(), {"disk": 0})
+
+    def test_empty_input_is_no_value(self):
+        self.says("put", "a", "kept")
+        for words in ("put", "a", "-"), ("cas", "b", 0, "-"):
+            self.assertIn("give '' as VALUE", self.says(*words, code=2))
+        put = ("sh", "-c", '"$@" <"$0"')
+        run(*put, "/dev/null", *self.cluster.command_line("put", "a", "-"), code=2)
+        self.assertEqual(self.cluster.tool("dump", "-").stdout.splitlines()[-1:], [b"a\tkept"])
+        (self.directory / "empty").touch()
+        run(*put, self.directory / "empty", *self.cluster.command_line("put", "a", "-"))
+        self.assertEqual(self.cluster.tool("get", "a").stdout, b"")
 
     def test_keys_and_values(self):
         readers = ("load", "-"), ("dump", "--keys=-", "-")
-        for words in ("put", "a", "-"), ("cas", "b", 0, "-"), *readers:
+        for words in readers:
             self.assertRegex(self.says(*words), "warning: .*input is empty")
         self.assertEqual(self.says("put", "a", "-", stdin=b"no newline"), "")
         for words in readers:

@@ -3,6 +3,7 @@
 
   settings_test.py WHALE [TEST...]
 """
+import contextlib
 import json
 import os
 import signal
@@ -47,18 +48,19 @@ class CommandsTest(TestCase):
         for words in ("delete --prefix cart:", "put cart:1 v", "cas cart:1 0 v", "ttl cart:1 1ms",
                       "load -", f"restore {self.directory} --overwrite",
                       f"backup {self.directory}/backups", "volume delete disk", "bench ycsb",
-                      "bench verify", "admin drain 1", "admin set-policy --when-full evict"):
+                      "bench verify", "admin drain 1", "admin set-policy --when-full evict",
+                      "get cart:1", "ttl cart:1", "list", "scan", "usage", "watch", "status", "top",
+                      "doctor", "dump -", "volume list", f"redis --port {PORT + 1}"):
             _, said = whale(*words.split(), *config, CLUSTER=cluster.address, code=2)
             self.assertRegex(said, f"nothing was changed: WHALE_CLUSTER .* names {NOBODY}", words)
         _, said = whale("admin", "restore-store", *self.config('[coordinator]\nstore = "file:a"'),
                         STORE=f"file:{self.directory}/b", code=2)
         self.assertIn("choose one with --store", said)
+        _, said = whale("serve", *self.config(f'coordinator = "{NOBODY}"'),
+                        COORDINATOR=cluster.address, code=2)
+        self.assertIn("choose one with --coordinator", said)
 
         config = self.config(f'cluster = "{NOBODY}"\ntimeout = "60s"\n')
-        value, said = whale("get", "cart:1", *config, CLUSTER=cluster.address)
-        self.assertEqual(value.strip(), "kept")
-        self.assertIn("the variable overrides the file", said)
-        whale("ttl", "cart:1", *config, CLUSTER=cluster.address)
         _, said = whale("delete", "cart:1", *config, "--cluster", cluster.address, CLUSTER=NOBODY)
         self.assertEqual(said, "")
         config = self.config(f'cluster = ["{NOBODY}", "localhost:{PORT}"]\ntimeout = "60s"\n')
@@ -106,6 +108,31 @@ class CommandsTest(TestCase):
         _, said = whale(*serve, HOME="a", PID=1, LOG_DIR="a", LOCK_TOKEN=1, SHARD=1, code=2)
         self.assertNotIn("warning", said)
 
+    def test_mistakes_that_would_do_something_else_are_errors(self):
+        at = f"--cluster {NOBODY}"
+        store = f"--store file:{self.directory}/store"
+        for words, variables, fix in (
+                (f"delete --prefix a {at}", {"DRYRUN": 1}, "write WHALE_DRY_RUN"),
+                (f"put k v {at}", {"CLUSTR": NOBODY}, "write WHALE_CLUSTER"),
+                (f"status --max-wait 1m {at}", {}, "needs --wait-whole"),
+                (f"admin restore-store --overwrite {store}", {}, "COPY is missing"),
+                (f"dev --port {PORT} --redis-port 0", {"DIR": ""}, "--dir is empty"),
+                (f"redis --port {PORT} --script-timeout 0s {at}", {}, "such as 24h")):
+            self.assertIn(fix, whale(*words.split(), code=2, **variables)[1])
+
+    def test_dash_is_no_path_where_a_command_cannot_stream(self):
+        self.enterContext(contextlib.chdir(self.directory))
+        for words in ("admin save-store - --store file:s", "admin restore-store - --store file:s",
+                      "watch --position-file -", "get k --token-file -", "get k --tls-key -",
+                      "get k --config -", "serve --dir -", "doctor --dir -",
+                      f"dev --port {PORT} --redis-port 0 --dir -",
+                      f"dev --port {PORT} --redis-port 0 --ready-file -",
+                      "coordinator --backup-record -", "volume serve v --socket -",
+                      "volume run --volume v --pool - true", "vm run --volume v --disk - true"):
+            _, said = whale(*words.split(), CLUSTER=NOBODY, COORDINATOR=NOBODY, code=2)
+            self.assertIn("./- for that name", said, words)
+        self.assertEqual(os.listdir(), [])
+
     def test_examples_cause_no_warning(self):
         for example in (ROOT / "deploy/example").glob("*.toml"):
             _, said = whale("serve", "--config", example, "--id", 0, REMOVED_EXIT_CODE=3, code=2)
@@ -133,13 +160,12 @@ class CommandsTest(TestCase):
         cluster.tool("put", "k", "kept")
         settings = {"CLUSTER": cluster.address, "TIMEOUT": "60s"}
         config = self.config("database = 1\n")
-        for words in "put k v", "cas k 0 v", "ttl k 1ms", "delete k":
+        for words in ("put k v", "cas k 0 v", "ttl k 1ms", "delete k", "get k", "ttl k",
+                      "lock k true", "bench ycsb", "bench verify"):
             for flags, variables in (config, {}), ((), {"DATABASE": 1}):
                 _, said = whale(*words.split(), *flags, **settings, **variables, code=2)
-                self.assertRegex(said, "nothing was changed: .* KEY is always in database 0", words)
-        value, said = whale("get", "k", *config, **settings)
-        self.assertEqual(value.strip(), "kept")
-        self.assertRegex(said, r"--database \(\S+:1\) is ignored")
+                self.assertRegex(said, "nothing was changed: .* always in database 0", words)
+        self.assertEqual(whale("get", "k", *config, **settings, DATABASE=0), ("kept", ""))
         for words in "put k v", "delete k":
             self.assertEqual(whale(*words.split(), *config, **settings, DATABASE=0)[1], "")
 

@@ -77,6 +77,7 @@ absl::Status CheckMayReplace(const proto::StoredState& present,
 }
 
 absl::Status RestoreStore(const RestoreStoreFlags& flags) {
+  WHALE_RETURN_IF_ERROR(ParsePath(flags.copy).status());
   WHALE_ASSIGN_OR_RETURN(const MaybeState copy, ReadCopy(flags.copy));
   BootClock clock;
   WHALE_ASSIGN_OR_RETURN(const auto store,
@@ -157,9 +158,14 @@ void RegisterRestoreStore(Program& program) {
       "COPY", &flags->copy,
       "file of whale admin save-store, or copy of a file DIR/state",
       /*required=*/false);
-  command.run = [flags] {
-    WarnIfUnused(flags->overwrite && flags->copy.empty(), "overwrite",
-                 "without COPY");
+  command.run = [flags, &options] {
+    // The name of the copy may have come from a variable that is not set.
+    if (flags->copy.empty() &&
+        (options.HasArgument("--overwrite") || options.HasArgument("COPY"))) {
+      return PrintError(absl::InvalidArgumentError(
+          "COPY is missing or empty, so nothing was changed; to mark the state "
+          "that the store has now, give neither COPY nor --overwrite"));
+    }
     const absl::Status status = RestoreStore(*flags);
     return status.ok() ? kExitOk : PrintError(status);
   };

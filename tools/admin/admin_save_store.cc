@@ -66,6 +66,7 @@ absl::Status CheckCopyIsPrivate(const std::string& path) {
 }
 
 absl::Status SaveStore(const SaveStoreFlags& flags) {
+  WHALE_RETURN_IF_ERROR(ParsePath(flags.copy).status());
   WHALE_RETURN_IF_ERROR(CheckCopyIsPrivate(flags.copy));
   WHALE_ASSIGN_OR_RETURN(const proto::StoredState state, StateToSave(flags));
   WHALE_RETURN_IF_ERROR(control::CheckStoredState(state));

@@ -165,6 +165,11 @@ class ReadyFile {
 };
 
 absl::Status RunDevCluster(const DevFlags& flags) {
+  if (flags.options->Given("dir") && flags.dev.dir.empty()) {
+    return absl::InvalidArgumentError(
+        "--dir is empty; name a directory, or leave the setting out for data "
+        "that is deleted at the end");
+  }
   daemon::BlockSignals();
   DevOptions dev = flags.dev;
   dev.replicas_given = flags.options->Given("replicas");
@@ -214,7 +219,7 @@ void RegisterDev(Program& program) {
   Options& options = command.options;
   flags->options = &options;
   flags->dev.server.pool.pool_bytes = 512 * kMiB;
-  options.AddString("dir", &flags->dev.dir, "directory that keeps the data");
+  options.AddPath("dir", &flags->dev.dir, "directory that keeps the data");
   options.AddCount("port", &flags->dev.port, "port of the coordinator", 1);
   options.AddCount("redis-port", &flags->dev.redis_port,
                    "port for Redis clients, if it is free; 0: none");
@@ -225,16 +230,14 @@ void RegisterDev(Program& program) {
       "use TLS and tokens; the openssl program makes them in DIR/tls");
   options.AddDuration("start-timeout", &flags->dev.start_timeout,
                       "time for all servers to start");
-  options.AddString("ready-file", &flags->ready_file,
-                    "JSON file that exists while the cluster serves");
+  options.AddPath("ready-file", &flags->ready_file,
+                  "JSON file that exists while the cluster serves");
   AddKeyLifeFlag(&options, &flags->dev.key_life);
   AddFormationFlags(&options, &flags->dev.cluster);
   AddServeFlags(&options, &flags->dev.server);
   options.IgnoredIf(
       {"fabric-advertise", "fabric-ip", "fabric-advertise-clients"},
       "the cluster is only for this machine", [] { return true; });
-  options.IgnoredIf({"dir"}, "it is empty, so the data is deleted at the end",
-                    [flags] { return flags->dev.dir.empty(); });
   options.IgnoredIf({"fabric-listen"}, "the fabric is shm", [flags] {
     return flags->dev.server.fabric.name == "auto" ||
            flags->dev.server.fabric.name == "shm";

@@ -103,7 +103,7 @@ void RegisterDoctor(Program& program) {
   AddChoice(&options, "domain", &flags->doctor.domain,
             "as for whale serve; if given, new pools that the memory cannot "
             "hold are a problem");
-  options.AddString("dir", &flags->doctor.dir, "directory for the pools");
+  options.AddPath("dir", &flags->doctor.dir, "directory for the pools");
   options.AddAddresses("cluster", &flags->doctor.cluster,
                        "coordinators of a cluster that must be reachable");
   options.AddDuration("timeout", &flags->doctor.timeout,

@@ -1,5 +1,7 @@
 #include "tools/keys/operation.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <array>
 #include <nlohmann/json.hpp>
@@ -13,7 +15,6 @@
 #include "gateway/store/collection.h"
 #include "tools/base/output.h"
 #include "tools/options/program.h"
-#include "tools/records/early_end.h"
 #include "tools/records/format_record.h"
 #include "tools/records/records.h"
 #include "tools/records/utf8.h"
@@ -73,10 +74,15 @@ absl::StatusOr<std::string> ValueOf(const std::string& argument) {
   while (value.size() <= kMaxValueBytes) {
     WHALE_ASSIGN_OR_RETURN(const size_t got,
                            input.Read(buffer.data(), buffer.size()));
-    if (got == 0 && value.empty() && IsPipe(input)) {
-      PrintNote(
-          "whale: warning: standard input is empty, and so is the new value; "
-          "check that the command that wrote it has succeeded");
+    // The writer of a pipe may have failed. And without -i, `docker exec`
+    // replaces a pipe by /dev/null.
+    struct stat file = {};
+    if (got == 0 && value.empty() &&
+        (fstat(input.fd(), &file) != 0 || !S_ISREG(file.st_mode))) {
+      return absl::InvalidArgumentError(
+          "standard input is empty, so nothing was changed; check that the "
+          "command that wrote it has succeeded. For an empty value, give '' as "
+          "VALUE");
     }
     if (got == 0) return value;
     value.append(buffer.data(), got);

@@ -244,7 +244,7 @@ void RegisterWatch(Program& program) {
       "database", &flags->database,
       "database of the gateway; 0 has the keys of the SDKs", 0,
       gateway::kDatabaseCount - 1);
-  command.options.AddString(
+  command.options.AddPath(
       "position-file", &flags->position_file,
       "continue at the position in this file, if it has one, and keep it "
       "current; with --json, each line has its position, too");

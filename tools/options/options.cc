@@ -137,6 +137,11 @@ void Options::AddString(const std::string& name, std::string* value,
   });
 }
 
+void Options::AddPath(const std::string& name, std::string* value,
+                      const std::string& help) {
+  Add(name, "PATH", *value, help, Store(value, ParsePath));
+}
+
 void Options::AddList(const std::string& name, std::vector<std::string>* value,
                       const std::string& help) {
   Add(name, "A[,B..]", absl::StrJoin(*value, ","), help,
@@ -285,19 +290,24 @@ absl::Status Options::CheckAliasIsUnset(const Flag& flag,
                           : check(file.Where(*entry), entry->value);
 }
 
-void Options::FindClusterConflict(const Flag& flag, const ConfigFile& file) {
-  const bool names_cluster = flag.name == "cluster" || flag.name == "store" ||
-                             flag.name == "store-prefix";
+absl::Status Options::CheckIsOneCluster(const Flag& flag,
+                                        const ConfigFile& file) const {
+  const bool names_cluster =
+      flag.name == "cluster" || flag.name == "coordinator" ||
+      flag.name == "store" || flag.name == "store-prefix";
   if (!names_cluster || config_path_.empty() ||
       flag.place != VariableName(flag.name) || IgnoringOf(flag) != nullptr) {
-    return;
+    return absl::OkStatus();
   }
   const ConfigFile::Entry* entry = EntryOf(file, flag.name);
-  if (entry == nullptr || HaveCommonAddress(flag.text, entry->value)) return;
-  cluster_conflict_ = absl::StrCat(
-      flag.place, " names ", WithoutPassword(flag.text), ", but ",
-      file.Where(*entry), " names ", WithoutPassword(entry->value),
-      "; choose one with --", flag.name, ", or unset the variable");
+  if (entry == nullptr || HaveCommonAddress(flag.text, entry->value)) {
+    return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError(absl::StrCat(
+      "nothing was changed: ", flag.place, " names ",
+      WithoutPassword(flag.text), ", but ", file.Where(*entry), " names ",
+      WithoutPassword(entry->value), "; choose one with --", flag.name,
+      ", or unset the variable"));
 }
 
 void Options::AddArgument(const std::string& name, std::string* value,
@@ -384,7 +394,7 @@ absl::Status Options::Resolve(const ConfigFile& file,
   for (const Flag& flag : flags_) {
     if (!flag.place.empty()) NoteOrigin(flag.text, flag.place);
     WarnIfIgnored(flag);
-    FindClusterConflict(flag, file);
+    WHALE_RETURN_IF_ERROR(CheckIsOneCluster(flag, file));
   }
   return absl::OkStatus();
 }

@@ -69,6 +69,8 @@ class Options {
   void AddFlag(const std::string& name, bool* value, const std::string& help);
   void AddString(const std::string& name, std::string* value,
                  const std::string& help);
+  void AddPath(const std::string& name, std::string* value,
+               const std::string& help);
   void AddList(const std::string& name, std::vector<std::string>* value,
                const std::string& help);
   void AddBytes(const std::string& name, uint64_t* value,
@@ -132,15 +134,13 @@ class Options {
   std::vector<std::string>* command_line() const { return command_line_; }
 
   // Gives every flag its value. Errors: kInvalidArgument naming flag, variable
-  // or line of the file.
+  // or line of the file; also if a variable and the file of --config name
+  // different clusters.
   absl::Status Resolve(const ConfigFile& file, const Environment& environment);
   // The file asked for on the command line or by WHALE_CONFIG; empty: none.
   std::string ConfigPath(const Environment& environment) const;
   // A sentence on each value that Resolve has ignored.
   const std::vector<std::string>& warnings() const { return warnings_; }
-  // After Resolve: a sentence if a variable has overridden the file of --config
-  // with another cluster; else empty.
-  const std::string& cluster_conflict() const { return cluster_conflict_; }
   // Whether a value came from any of the three places.
   bool Given(const std::string& name) const;
   // Those values as a command line, for another process of this command.
@@ -183,7 +183,8 @@ class Options {
   bool TakesShared(const Flag& flag, const std::string& place);
   absl::Status CheckAliasIsUnset(const Flag& flag, const ConfigFile& file,
                                  const Environment& environment) const;
-  void FindClusterConflict(const Flag& flag, const ConfigFile& file);
+  absl::Status CheckIsOneCluster(const Flag& flag,
+                                 const ConfigFile& file) const;
   void AddConfigFlag();
   const ConfigFile::Entry* EntryOf(const ConfigFile& file,
                                    const std::string& name) const;
@@ -203,7 +204,6 @@ class Options {
   std::string config_path_;
   std::vector<std::string>* command_line_ = nullptr;
   std::vector<std::string> warnings_;
-  std::string cluster_conflict_;
 };
 
 template <typename T>

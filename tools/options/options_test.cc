@@ -220,12 +220,11 @@ TEST_F(OptionsTest, ListsWithACommonAddressNameOneCluster) {
   environment_ = {{"WHALE_CLUSTER", "a:1,localhost:2"}};
   for (const char* same :
        {"cluster = 'A:1'", "cluster = ['b:1', '127.0.0.1:2']", ""}) {
-    ASSERT_TRUE(Resolve(config, same).ok());
-    EXPECT_EQ(options_.cluster_conflict(), "") << same;
+    EXPECT_TRUE(Resolve(config, same).ok()) << same;
     app_.clear();
   }
-  ASSERT_TRUE(Resolve(config, "cluster = 'a:2'").ok());
-  EXPECT_THAT(options_.cluster_conflict(), HasSubstr("test.toml:1 names a:2"));
+  EXPECT_THAT(std::string(Resolve(config, "cluster = 'a:2'").message()),
+              HasSubstr("test.toml:1 names a:2"));
 }
 
 TEST_F(OptionsTest, DefaultDoesNotReplaceTheAddressOfAnAlias) {

@@ -76,7 +76,8 @@ class Program {
   absl::Status Resolve(Command& command, const Environment& environment);
   // Warns of each variable that no command reads, and that is nearly one of
   // `command`. Scripts have variables of their own, so others get no warning.
-  void WarnOfMisspelledVariables(const Command& command);
+  // Fails if the command might change other data than its user has meant.
+  absl::Status CheckSpellingOfVariables(const Command& command);
   // Options::command_line of the command that the arguments begin with.
   std::vector<std::string>* CommandLineOf(int argc, const char* const* argv);
   // kParsed, or the exit code after help, version or an error.

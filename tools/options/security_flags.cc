@@ -37,18 +37,18 @@ absl::StatusOr<std::shared_ptr<control::TokenSource>> OpenOwnToken(
 }  // namespace
 
 void AddTlsFlags(Options* options, control::TlsFiles* tls) {
-  options->AddString(
+  options->AddPath(
       "tls-ca", &tls->ca,
       "certificate (PEM) of the CA that signed the peers' certificates");
-  options->AddString("tls-cert", &tls->certificate, "own certificate (PEM)");
-  options->AddString("tls-key", &tls->key, "private key (PEM) of --tls-cert");
+  options->AddPath("tls-cert", &tls->certificate, "own certificate (PEM)");
+  options->AddPath("tls-key", &tls->key, "private key (PEM) of --tls-cert");
 }
 
 void AddSecurityFlags(Options* options, SecurityFlags* flags) {
   const Options::Section section(options, "Security");
   AddTls(options, &flags->tls, &flags->allow_plaintext);
-  options->AddString("token-file", &flags->token_file,
-                     "file with the token that grants this process its rights");
+  options->AddPath("token-file", &flags->token_file,
+                   "file with the token that grants this process its rights");
 }
 
 absl::StatusOr<control::ClientSecurity> ClientSecurityOf(
@@ -66,7 +66,7 @@ void AddServerSecurityFlags(Options* options,
                             control::ServerSecurity* security) {
   const Options::Section section(options, "Security");
   AddTls(options, &security->tls, &security->allow_plaintext);
-  options->AddString(
+  options->AddPath(
       "tokens", &security->tokens_file,
       "file of tokens; each line has a role (read-only, "
       "read-write, server or admin) and a token. Changes need no restart");

@@ -100,6 +100,13 @@ absl::StatusOr<std::string> ParseZone(std::string_view text) {
                    " letters, digits and . - _ : /, such as rack-1"));
 }
 
+absl::StatusOr<std::string> ParsePath(std::string_view text) {
+  if (text != "-") return std::string(text);
+  return absl::InvalidArgumentError(
+      "\"-\" is refused, because this path cannot be standard input or output; "
+      "give a path, or ./- for that name");
+}
+
 std::vector<std::string> ParseList(std::string_view text) {
   std::vector<std::string> parts;
   for (absl::string_view part : absl::StrSplit(Absl(text), ',')) {

@@ -29,6 +29,8 @@ absl::StatusOr<uint64_t> ParseCount(std::string_view text, uint64_t min,
 absl::StatusOr<bool> ParseBool(std::string_view text);
 // The name of a zone: 1 to 64 letters, digits and . - _ : /
 absl::StatusOr<std::string> ParseZone(std::string_view text);
+// A file or directory of a command that cannot stream, so it is not "-".
+absl::StatusOr<std::string> ParsePath(std::string_view text);
 // Parts between commas, without blanks around them; empty ones dropped.
 std::vector<std::string> ParseList(std::string_view text);
 

@@ -48,9 +48,9 @@ void RegisterCoordinator(Program& program) {
       "configuration store: file:DIR, or for several coordinators "
       "etcd:http(s)://HOST:PORT,... or kubernetes:NAME (a Secret in the pod's "
       "namespace)");
-  command.options.AddString("service-account", &flags->service_account,
-                            "directory with the files token, ca.crt and "
-                            "namespace for the Kubernetes API");
+  command.options.AddPath("service-account", &flags->service_account,
+                          "directory with the files token, ca.crt and "
+                          "namespace for the Kubernetes API");
   command.options.AddString("store-prefix", &flags->store_prefix,
                             "prefix of this cluster's keys in etcd; clusters "
                             "that share an etcd need different ones");
@@ -67,10 +67,9 @@ void RegisterCoordinator(Program& program) {
   command.options.AddCount("http-port", &flags->http.port,
                            "port of a page that shows the cluster, and of "
                            "/metrics, /healthz, /readyz; 0: none");
-  command.options.AddString(
-      "backup-record", &flags->backup_record,
-      "file in which scheduled_backup.sh records its "
-      "last complete backup, for the status and /metrics");
+  command.options.AddPath("backup-record", &flags->backup_record,
+                          "file in which scheduled_backup.sh records its "
+                          "last complete backup, for the status and /metrics");
   command.options.AddDuration(
       "form-wait", &flags->form_wait,
       "before a new cluster forms, wait so long for servers of an existing "

@@ -157,7 +157,7 @@ void RegisterServe(Program& program) {
   options.AddCount("worker", &flags->worker,
                    "run only this one of --workers, from 1; 0: run all", 0,
                    kMaxWorkers);
-  options.AddString("dir", &server.dir, "directory of the server's files");
+  options.AddPath("dir", &server.dir, "directory of the server's files");
   options.Add("zone", "NAME", "this machine",
               "servers in one zone may fail together, such as those of a rack; "
               "a shard's replicas are kept in different zones",

@@ -108,8 +108,6 @@ void WarnOfUnusedStatusFlags(const StatusFlags& flags, bool has_interval) {
   WarnIfUnused(flags.waits() && flags.watch, "watch", with_wait);
   WarnIfUnused(flags.waits() && flags.json, "json", with_wait);
   WarnIfUnused(flags.waits() && flags.stages, "stages", with_wait);
-  WarnIfUnused(flags.max_wait != absl::ZeroDuration() && !flags.waits(),
-               "max-wait", "without --wait-whole or --wait-all");
   WarnIfUnused(has_interval && !flags.waits() && !flags.watch, "interval",
                "without --watch, --wait-whole or --wait-all");
 }
@@ -176,6 +174,12 @@ void RegisterStatus(Program& program) {
                           "take at each server (--json always has them)");
   command.options.AddFlag("json", &flags->json, "print JSON");
   command.run = [flags, &options = command.options] {
+    // A script would take the exit code for the end of a successful wait.
+    if (options.HasArgument("--max-wait") && !flags->waits()) {
+      return PrintError(absl::InvalidArgumentError(
+          "--max-wait needs --wait-whole or --wait-all; for the time to wait "
+          "for a reply, give --timeout"));
+    }
     const absl::Status status = UseHostAccess(&options);
     if (!status.ok()) return PrintError(status);
     WarnOfUnusedStatusFlags(*flags, options.Given("interval"));
