@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "control/rpc/token_source.h"
+#include "gateway/server/token_check.h"
 
 namespace whale::gateway {
 namespace {
@@ -29,6 +30,9 @@ void Opener::Open(std::string token, Done done) {
     // The SDK trims a token, so its variants would each take an account.
     const absl::Status is_token = control::CheckTokenCharacters(token);
     if (!is_token.ok()) return done(is_token);
+    // A coordinator may have restarted without its tokens.
+    const absl::Status has_tokens = CheckClusterHasTokens(options_);
+    if (!has_tokens.ok()) return done(has_tokens);
     options_.token = token;
     done(Client::Connect(options_));
   });

@@ -203,6 +203,29 @@ class AdmissionTest(TestCase):
         self.assertEqual(say(client, LOGIN), b"+OK\r\n")
         self.assertEqual(say(client, "GET key"), b"$-1\r\n")
 
+    def test_cluster_without_tokens_makes_no_password_valid(self):
+        token, tokens = self.directory / "token", self.directory / "tokens"
+        token.write_text(TOKENS[0])
+        tokens.write_text(f"admin {TOKENS[0]}\nserver {TOKENS[1]}\n")
+        (self.directory / "server").write_text(TOKENS[1])
+        cluster = self.new_cluster()
+        cluster.coordinator_flags += ["--replicas", "1", "--tokens", tokens]
+        cluster.server_flags += ["--token-file", self.directory / "server"]
+        cluster.client_flags += ["--token-file", token]
+        cluster.start(COORDINATOR, 1)
+        cluster.wait_until_served_by(1)
+        self.start_gateway(cluster, "--token-file", token)
+        self.assertEqual(say(self.connect(), LOGIN), b"+OK\r\n")
+
+        cluster.stop(COORDINATOR)
+        del cluster.coordinator_flags[-2:]
+        cluster.start(COORDINATOR)
+        cluster.wait_until_served_by(1)
+        client = self.connect()
+        self.assertRegex(say(client, "AUTH " + "x" * 32), b"^-ERR the cluster has no tokens")
+        self.assertRegex(say(client, "GET key"), b"^-NOAUTH")
+        self.assertIn(b"with --tokens", cluster.tool("redis", "--port", HTTP, code=2).stderr)
+
     def test_sixteen_tokens_work_and_the_next_is_logged(self):
         self.start_gateway(self.secure_cluster(), *self.secure)
         replies = [say(self.connect_with_tls(), f"AUTH {token}") for token in TOKENS]
