@@ -14,7 +14,7 @@ whale_test(volume_loans_test SOURCES core/loans_test.cc DEPS whale_volume_core)
 # whale::volume, for whale/volume.h.
 whale_library(whale_volume
   SOURCES catalog.cc export.cc import.cc old_pages.cc open_writer.cc page_directory.cc poller.cc
-          sdk_store.cc session.cc turns.cc volume.cc writer.cc
+          sdk_store.cc session.cc turns.cc unfinished.cc volume.cc writer.cc
   DEPS whale_volume_core whale_client Threads::Threads)
 target_include_directories(whale_volume PUBLIC
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include> $<INSTALL_INTERFACE:include>)

@@ -1,4 +1,6 @@
 // The functions of whale::Volume that need no writer: Describe, List, Delete.
+#include "volume/catalog.h"
+
 #include <memory>
 #include <set>
 #include <string>
@@ -8,6 +10,7 @@
 #include "common/status_macros.h"
 #include "volume/old_pages.h"
 #include "volume/session.h"
+#include "volume/unfinished.h"
 #include "whale/volume.h"
 
 namespace whale {
@@ -39,19 +42,34 @@ absl::StatusOr<VolumeInfo> Volume::Describe(const ClientOptions& client,
   return volume::InfoOf(name, found.head);
 }
 
-absl::StatusOr<std::vector<VolumeInfo>> Volume::List(
-    const ClientOptions& client) {
+absl::StatusOr<std::vector<volume::ListedName>> volume::ListNames(
+    const ClientOptions& client, bool with_unfinished) {
   WHALE_ASSIGN_OR_RETURN(auto connected, Client::Connect(client));
-  std::vector<VolumeInfo> volumes;
-  const auto store = std::make_shared<volume::SdkStore>(std::move(connected));
+  std::vector<ListedName> list;
+  const auto store = std::make_shared<SdkStore>(std::move(connected));
   WHALE_ASSIGN_OR_RETURN(const auto names, ListVolumeNames(&store->client()));
   for (const std::string& name : names) {
-    volume::Session session(store, name, client.timeout);
-    WHALE_ASSIGN_OR_RETURN(const volume::Found found, session.LookUp());
-    if (!found.head.contents && found.loss.ok()) continue;
-    volumes.push_back(volume::InfoOf(name, found.head));
-    volumes.back().is_lost = !found.loss.ok();
+    Session session(store, name, client.timeout);
+    WHALE_ASSIGN_OR_RETURN(const Found found, session.LookUp());
+    ListedName listed{.info = InfoOf(name, found.head),
+                      .is_volume = found.head.contents || !found.loss.ok()};
+    listed.info.is_lost = !found.loss.ok();
+    if (with_unfinished) {
+      WHALE_ASSIGN_OR_RETURN(listed.unfinished_bytes,
+                             UnfinishedBytes(&session, found));
+    }
+    if (listed.is_volume || listed.unfinished_bytes > 0) list.push_back(listed);
   }
+  return list;
+}
+
+absl::StatusOr<std::vector<VolumeInfo>> Volume::List(
+    const ClientOptions& client) {
+  WHALE_ASSIGN_OR_RETURN(const auto names,
+                         volume::ListNames(client, /*with_unfinished=*/false));
+  std::vector<VolumeInfo> volumes;
+  volumes.reserve(names.size());
+  for (const volume::ListedName& name : names) volumes.push_back(name.info);
   return volumes;
 }
 
@@ -66,11 +84,13 @@ absl::Status Volume::Delete(const ClientOptions& client, std::string_view name,
   };
   WHALE_RETURN_IF_ERROR(session->TakeOver({.admit = admit, .discards = true}));
   const volume::Found& found = session->takeover().found();
+  const uint64_t mark = volume::MarkUnfinished(session.get());
   uint64_t freed_pages = 0;
   WHALE_RETURN_IF_ERROR(volume::DeleteOldPages(
       session.get(), {.total_bytes = volume::InfoOf(name, found.head).bytes,
                       .progress = progress,
                       .freed_pages = &freed_pages}));
+  volume::ClearUnfinished(session.get(), mark);
   return found.loss.ok() && freed_pages == 0
              ? volume::CheckExists(session->access(), found)
              : absl::OkStatus();

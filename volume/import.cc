@@ -18,6 +18,7 @@
 #include "volume/core/page.h"
 #include "volume/old_pages.h"
 #include "volume/session.h"
+#include "volume/unfinished.h"
 #include "whale/volume.h"
 
 namespace whale {
@@ -101,11 +102,12 @@ absl::Status ImportPages(volume::Session* session, const VolumeImport& from) {
 
 // An import that fails must not keep the space, least of all in a full pool.
 void AbandonImport(const ClientOptions& client, const std::string& name,
-                   uint64_t generation) {
+                   uint64_t generation, uint64_t mark) {
   const auto session = volume::Session::Connect(client, name);
   if (!session.ok()) return;
-  volume::DeleteOldPages(session->get(), {.abandoned = generation})
-      .IgnoreError();
+  if (volume::DeleteOldPages(session->get(), {.abandoned = generation}).ok()) {
+    volume::ClearUnfinished(session->get(), mark);
+  }
 }
 
 }  // namespace
@@ -124,18 +126,24 @@ absl::StatusOr<VolumeInfo> volume::ImportReplacing(const ClientOptions& client,
     WHALE_RETURN_IF_ERROR(volume::DeleteOldPages(session.get()));
   }
   const bool had_contents = session->folder().head().contents.has_value();
+  const uint64_t mark = volume::MarkUnfinished(session.get());
   const absl::Status imported =
       from.read ? ImportPages(session.get(), from) : absl::OkStatus();
   if (!imported.ok()) {
     const uint64_t generation = session->access().generation();
     session = nullptr;
-    AbandonImport(client, from.name, generation);
+    AbandonImport(client, from.name, generation, mark);
     return imported;
   }
   if (from.owner == 0) session->folder().Disown();
-  WHALE_RETURN_IF_ERROR(session->Publish(from.bytes, id));
+  const absl::Status published = session->Publish(from.bytes, id);
+  // The command that has taken the name may have cleared the mark, while this
+  // import was still adding pages.
+  if (absl::IsAborted(published)) volume::MarkUnfinished(session.get());
+  WHALE_RETURN_IF_ERROR(published);
   if (had_contents)
     WHALE_RETURN_IF_ERROR(volume::DeleteOldPages(session.get()));
+  volume::ClearUnfinished(session.get(), mark);
   return volume::InfoOf(from.name, session->folder().head());
 }
 

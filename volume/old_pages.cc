@@ -1,9 +1,7 @@
 #include "volume/old_pages.h"
 
 #include <algorithm>
-#include <memory>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -60,51 +58,7 @@ absl::Status DeleteOld(Session* session, const OldPagesOptions& options) {
   return absl::OkStatus();
 }
 
-// By the name of the volume and the generation that has written them.
-using PageCounts = std::map<std::pair<std::string, uint64_t>, uint64_t>;
-
-absl::StatusOr<PageCounts> CountPages(Client* client) {
-  ListOptions list{.prefix = Layout().PagesPrefix(), .with_reserved = true};
-  list.prefix.pop_back();  // the slash after the name
-  PageCounts counts;
-  do {
-    WHALE_ASSIGN_OR_RETURN(const ListResult page, client->ListKeys(list));
-    for (const ListedKey& listed : page.keys) {
-      const size_t begin = list.prefix.size();
-      const Layout layout{.name = listed.key.substr(
-                              begin, listed.key.find('/', begin) - begin)};
-      if (const auto name = layout.ParsePageKey(listed.key)) {
-        ++counts[{layout.name, name->born}];
-      }
-    }
-    list.cursor = page.cursor;
-  } while (!list.cursor.empty());
-  return counts;
-}
-
 }  // namespace
-
-absl::StatusOr<std::map<std::string, uint64_t>> FindUnfinishedImports(
-    const ClientOptions& options) {
-  WHALE_ASSIGN_OR_RETURN(auto client, Client::Connect(options));
-  const auto store = std::make_shared<SdkStore>(std::move(client));
-  WHALE_ASSIGN_OR_RETURN(const PageCounts counts, CountPages(&store->client()));
-  std::map<std::string, uint64_t> bytes;
-  for (const auto& [writer, pages] : counts) {
-    const auto& [name, born] = writer;
-    if (!CheckName(name).ok()) continue;
-    WHALE_ASSIGN_OR_RETURN(const Found found,
-                           Session(store, name, options.timeout).LookUp());
-    // Without its head, nothing tells which pages a volume had.
-    if (found.version == 0 ||
-        (found.head.contents ? found.head.contents->born == born
-                             : !found.loss.ok())) {
-      continue;
-    }
-    bytes[name] += pages * Volume::kPageBytes;
-  }
-  return bytes;
-}
 
 absl::Status DeleteOldPages(Session* session, const OldPagesOptions& options) {
   const absl::Status status = DeleteOld(session, options);

@@ -4,12 +4,9 @@
 #define WHALE_VOLUME_OLD_PAGES_H_
 
 #include <cstdint>
-#include <map>
 #include <optional>
-#include <string>
 
 #include "absl/status/status.h"
-#include "absl/status/statusor.h"
 #include "volume/session.h"
 #include "whale/volume.h"
 
@@ -26,11 +23,6 @@ struct OldPagesOptions {
 // Safe at any time and beside any other process. It walks the cluster's index.
 absl::Status DeleteOldPages(Session* session,
                             const OldPagesOptions& options = {});
-
-// Returns, by name, the bytes of all pages that belong to no volume. They
-// include those of imports that still run. It lists the keys of all pages.
-absl::StatusOr<std::map<std::string, uint64_t>> FindUnfinishedImports(
-    const ClientOptions& options);
 
 }  // namespace whale::volume
 

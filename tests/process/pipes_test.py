@@ -18,8 +18,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.case import TestCase  # noqa: E402
-from support.cluster import (DEADLINE_SECONDS, SERVERS, growing_timeouts, pause, run,  # noqa: E402
-                             wait_for)
+from support.cluster import (DEADLINE_SECONDS, SERVERS, growing_timeouts,  # noqa: E402
+                             import_sdk, pause, run, wait_for)
 
 IMAGE = random.Random(1).randbytes(600_000)
 RECORDS = [b"%03d\t%s\n" % (i, b"%05d" % i * 20_000) for i in range(200)]
@@ -126,6 +126,22 @@ class EarlyEndTest(TestCase):
         self.says("volume", "delete", "new", code=1)
         self.replace(IMAGE)
         self.assertEqual(unfinished(), {"disk": 0})
+        # A mark that stayed would make each listing count the pages.
+        with import_sdk(self.cluster.whale).connect(self.cluster.address, timeout=60) as client:
+            marks = b"\xffwhale\xff\x93\xd1\x8e\xb7\xe4\xa9\xc2\xf5/vu"
+            self.assertEqual(client.count_keys(marks, with_reserved=True).keys, 0)
+
+    def test_import_that_loses_its_name_stays_listed(self):
+        job = self.children.launch("import", *self.cluster.command_line(
+            "volume", "import", "new", "-", "--size", 4 * len(IMAGE)), piped=True)
+        job.stdin.write(IMAGE * 2)
+        job.stdin.flush()
+        wait_for("pages", lambda: self.cluster.tool("volume", "list", "--json").stdout)
+        self.says("volume", "delete", "new")
+        job.stdin.write(IMAGE * 2)
+        job.stdin.close()
+        self.assertEqual(job.wait(DEADLINE_SECONDS), 2)
+        self.assertIn("whale volume delete new", self.says("volume", "list"))
 
     def test_empty_input_is_no_value(self):
         self.says("put", "a", "kept")

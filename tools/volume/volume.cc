@@ -2,7 +2,6 @@
 #include "whale/volume.h"
 
 #include <csignal>
-#include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <span>
@@ -22,9 +21,9 @@
 #include "tools/volume/byte_progress.h"
 #include "tools/volume/image_file.h"
 #include "tools/volume/import_file.h"
+#include "volume/catalog.h"
 #include "volume/export.h"
 #include "volume/import.h"
-#include "volume/old_pages.h"
 
 namespace whale::tools {
 namespace {
@@ -94,27 +93,22 @@ absl::Status CreateVolume(const VolumeCommandFlags& flags,
 
 absl::Status ListVolumes(const VolumeCommandFlags& flags,
                          const ClientOptions& client) {
-  // In this order, an import that finishes meanwhile is listed as a volume.
-  WHALE_ASSIGN_OR_RETURN(auto unfinished,
-                         volume::FindUnfinishedImports(client));
-  WHALE_ASSIGN_OR_RETURN(const auto volumes, Volume::List(client));
-  std::map<std::string, VolumeInfo> by_name;
-  for (const auto& [name, bytes] : unfinished) by_name[name].name = name;
-  for (const VolumeInfo& info : volumes) by_name[info.name] = info;
+  WHALE_ASSIGN_OR_RETURN(const auto names,
+                         volume::ListNames(client, /*with_unfinished=*/true));
   Table table({"NAME", "SIZE", "STATE", "ID"});
-  for (const auto& [name, info] : by_name) {
+  for (const auto& [info, is_volume, unfinished_bytes] : names) {
+    const std::string& name = info.name;
     nlohmann::ordered_json json = VolumeJson(info);
-    json["unfinished_bytes"] = unfinished[name];
+    json["unfinished_bytes"] = unfinished_bytes;
     if (flags.json) Print(json.dump() + "\n");
-    const bool is_volume = info.is_lost || info.bytes != 0;
     table.Add({name, info.bytes == 0 ? "-" : HumanBytes(info.bytes),
                !is_volume     ? "unfinished"
                : info.is_lost ? "data loss"
                               : "ok",
                info.id});
-    if (unfinished[name] == 0 || flags.json) continue;
+    if (unfinished_bytes == 0 || flags.json) continue;
     PrintNote(absl::StrCat("volume list: an unfinished import or delete of ",
-                           name, " takes ", HumanBytes(unfinished[name]),
+                           name, " takes ", HumanBytes(unfinished_bytes),
                            "; if it no longer runs, ",
                            is_volume ? "the next import of that volume"
                                      : "`whale volume delete " + name + "`",
