@@ -125,6 +125,7 @@ class CommandsTest(TestCase):
         for words in ("admin save-store - --store file:s", "admin restore-store - --store file:s",
                       "watch --position-file -", "get k --token-file -", "get k --tls-key -",
                       "get k --config -", "serve --dir -", "doctor --dir -",
+                      "bench ycsb --dir -",
                       f"dev --port {PORT} --redis-port 0 --dir -",
                       f"dev --port {PORT} --redis-port 0 --ready-file -",
                       "coordinator --backup-record -", "volume serve v --socket -",

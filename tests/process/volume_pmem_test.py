@@ -311,7 +311,8 @@ class PmemTest(ClusterTest):
         self.expect(*run[:5], "--", "true", code=2, says="--pool FILE")
         self.expect(*run, "--", "no-such-program", code=2, says="no program no-such-program")
         self.expect(*run, "--", "env", "PMEM_IS_PMEM_FORCE=1", BANK, "another", 1, 1, code=2,
-                    says="nothing was mirrored")
+                    says="--allow-other-pools")
+        self.expect(*run, "--", "true", code=2, says="nothing was mirrored")
         self.expect(*self.command("pool", "fork", 0), code=2, says=r"after fork\(\)")
 
 

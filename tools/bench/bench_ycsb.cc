@@ -613,9 +613,9 @@ void RegisterBenchYcsb(Program& program) {
   options.AddFlag("quiet", &flags->quiet, "no progress lines");
   options.AddFlag("dev", &flags->dev,
                   "start a cluster for this run, as whale dev does");
-  options.AddString("dir", &flags->dev_options.dir,
-                    "directory of the cluster's data; without --dev, --verify "
-                    "compares the pools there");
+  options.AddPath("dir", &flags->dev_options.dir,
+                  "directory of the cluster's data; without --dev, --verify "
+                  "compares the pools there");
   const std::set<std::string> other_flags = options.names();
   options.AddCount("port", &flags->dev_options.port,
                    "port of the cluster of --dev; default: a free one", 1);
