@@ -33,24 +33,23 @@ size_t BytesOfWrite(const Operation& write) {
          (write.if_value ? write.if_value->size() : 0);
 }
 
-// Returns true if a batch has an entry for this write.
-bool IsUnconditional(const Operation& write) {
+// Returns true if a batch has entries for this write.
+bool HasBatchEntries(const Operation& write) {
   return (write.type == OperationType::kPut ||
           write.type == OperationType::kDelete) &&
-         !write.if_absent && !write.if_present && !write.if_value &&
-         !write.returns_old;
+         !write.if_present && !write.if_value && !write.returns_old;
 }
 
 // A server of another release also causes kFailedPrecondition, which must fail
 // the call if the write has no condition.
 bool IsAnswerTo(const Operation& write, const absl::Status& status) {
   if (absl::IsNotFound(status)) return write.type != OperationType::kPut;
-  return !IsUnconditional(write) &&
+  return (write.if_absent || !HasBatchEntries(write)) &&
          (absl::IsFailedPrecondition(status) || absl::IsOutOfRange(status));
 }
 
-// A key to delete is absent or has lost its value, or a split has moved some of
-// the keys to another shard.
+// A key to delete is absent, a key to create exists, one of them has lost its
+// value, or a split has moved some of the keys to another shard.
 bool MayConcernOnlySomeKeys(const absl::Status& status) {
   return (absl::IsFailedPrecondition(status) || absl::IsDataLoss(status) ||
           absl::IsInvalidArgument(status)) &&
@@ -158,9 +157,11 @@ void BulkWrite::FillWindow() {
   for (const size_t count = writes_.size(); next_ < count; ++next_) {
     const Operation write = WriteAt(next_);
     if (!HasSpaceFor(write)) break;
-    if (has_map && IsUnconditional(write) &&
+    const bool has_condition =
+        write.if_absent || write.type == OperationType::kDelete;
+    if (has_map && HasBatchEntries(write) &&
         BytesOfWrite(write) <= kMaxBatchedWriteBytes &&
-        (write.type == OperationType::kPut || batches_deletes_)) {
+        (!has_condition || batches_conditions_)) {
       AddToBatch(next_, write);
     } else {
       SendAlone(next_, write);
@@ -194,6 +195,7 @@ void BulkWrite::AddToBatch(size_t index, const Operation& write) {
   // A batch would also delete an absent key: it would not tell the program, and
   // watches would report a change.
   if (is_delete) batch.request.IfVersion(write.key, kAnyVersion);
+  if (write.if_absent) batch.request.IfVersion(write.key, 0);
   batch.request.Write(write);
   batch.flight.writes.push_back(index);
   batch.flight.bytes += write.value.size();
@@ -250,8 +252,8 @@ void BulkWrite::OnBatchResult(const Flight& flight,
   WHALE_CHECK(flight.offsets.size() == flight.writes.size());
   if (MayConcernOnlySomeKeys(result.status)) {
     RareBranch<"client: a refused batch goes key by key">();
-    // If one key was absent, later batches would probably have one, too.
-    if (absl::IsFailedPrecondition(result.status)) batches_deletes_ = false;
+    // If one condition has failed, one of each later batch would probably fail.
+    if (absl::IsFailedPrecondition(result.status)) batches_conditions_ = false;
     alone_.insert(alone_.end(), flight.writes.begin(), flight.writes.end());
     return;
   }

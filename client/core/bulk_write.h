@@ -1,9 +1,10 @@
 // Carries out many independent writes as one call.
 //
 // Short puts of one shard travel together, as a batch that the program never
-// sees. So do deletes, but apart from puts, which a full pool would refuse. If
-// an absent key or a split is the reason why a batch is refused, each of its
-// writes is sent again by itself. Any other failure is that of all its keys.
+// sees, also if they have `if_absent`. So do deletes, but apart from puts,
+// which a full pool would refuse. If one key's condition or a split is the
+// reason why a batch is refused, each of its writes is sent again by itself.
+// Any other failure is that of all its keys.
 //
 // Only a window of the writes is in flight. That bounds the copies, and leaves
 // requests and buffer space to the client's other calls. The timeout of a write
@@ -114,7 +115,7 @@ class BulkWrite {
   std::list<Flight> flights_;
   size_t window_keys_ = 0;  // in `flights_` and `open_`, as the bytes
   size_t window_bytes_ = 0;
-  bool batches_deletes_ = true;
+  bool batches_conditions_ = true;
 
   absl::Status status_;
   bool may_have_written_ = false;

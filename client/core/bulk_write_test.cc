@@ -134,7 +134,7 @@ TEST_F(BulkWriteTest, EachKeyOfABatchHasItsOwnVersion) {
 
 TEST_F(BulkWriteTest, WritesWithOtherOptionsDoNotShareABatch) {
   List list(OperationType::kPut, 6);
-  list.writes[0].if_absent = true;
+  list.writes[0].type = OperationType::kCompareAndPut;
   list.writes[3].full_durability = list.writes[4].full_durability = true;
   list.writes[5].timeout_ns = kSecond;
   Start(&list);
@@ -202,6 +202,22 @@ TEST_F(BulkWriteTest, AbsentKeyMakesDeletesGoAlone) {
   ASSERT_TRUE(is_done_ && bulk_->status().ok());
   EXPECT_TRUE(list.results[0].value().status.ok());
   EXPECT_TRUE(absl::IsNotFound(list.results[1].value().status));
+}
+
+TEST_F(BulkWriteTest, ExistingKeyMakesPutsOfAbsentKeysGoAlone) {
+  List list(OperationType::kPut, 3);
+  for (Operation& write : list.writes) write.if_absent = true;
+  Start(&list);
+  const SentRequest batch = TakeOne();
+  EXPECT_EQ(batch.value.size(), 6 * (sizeof(wire::BatchEntry) + 2));
+  Reply(batch, Result::kCompareFailed, 1);
+  for (const SentRequest& sent : Take()) {
+    EXPECT_EQ(sent.header.type, RequestType::kCompareAndPut);
+    Reply(sent, sent.key == "k1" ? Result::kCompareFailed : Result::kOk, 64);
+  }
+  ASSERT_TRUE(is_done_ && bulk_->status().ok());
+  EXPECT_TRUE(list.results[0].value().status.ok());
+  EXPECT_TRUE(absl::IsFailedPrecondition(list.results[1].value().status));
 }
 
 TEST_F(BulkWriteTest, DeletesAmongPutsPassAFullPool) {
