@@ -139,11 +139,11 @@ class MajorityTest(unittest.TestCase):
         for disk in cluster.disks.values():
             disk.lose_power(lambda _: True)
 
-        def dump(*servers):
+        def dump(*servers, flags=(), code=0):
             pools = [word for server in servers for word in ("--pool", self.pool(server))]
-            return run(WHALE, "dump", *pools, "-")
-        self.assertNotIn(b"last", dump(3).stdout)
-        self.assertIn(b"at least 2 of its servers", dump(3).stderr)
+            return run(WHALE, "dump", *pools, *flags, "-", code=code)
+        self.assertIn(b"at least 2 of its servers", dump(3, code=2).stderr)
+        self.assertNotIn(b"last", dump(3, flags=["--salvage"]).stdout)
         self.assertIn(b"last", dump(3, 1).stdout)
         self.assertNotIn(b"warning", dump(3, 1).stderr)
 

@@ -142,8 +142,8 @@ class MovingTest(TestCase):
         self.assertEqual(set(source.info("keyspace")), {"db0", "db3"})
         self.assertIn("would mix", self.says("dump", "-", "--format", "resp",
                                              "--target-database", 0, code=2))
-        released = run("env", "WHALE_DATABASE=3", *self.cluster.command_line("dump", "-"))
-        self.assertIn(b"dumped 3 records", released.stderr)
+        full = run("env", "WHALE_DATABASE=0", *self.cluster.command_line("dump", "-"))
+        self.assertIn(b"dumped 3 records", full.stderr)
         for flags in (), ("--keys", "-"), ("--pool", ",".join(self.cluster.pools())):
             if "--pool" in flags:
                 self.cluster.stop_all()

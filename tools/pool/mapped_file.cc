@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <cstring>
@@ -12,6 +13,7 @@
 #include "common/file_descriptor.h"
 #include "common/mappable.h"
 #include "common/status_macros.h"
+#include "logstore/pool_layout.h"
 #include "pmem/device_dax.h"
 #include "pmem/pool_file_header.h"
 
@@ -26,6 +28,20 @@ absl::Status OpenError(const std::string& path) {
 }
 
 }  // namespace
+
+bool LooksLikePool(const std::string& path) {
+  const FileDescriptor file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!file.valid()) return false;
+  const auto has = [&file](uint64_t magic, off_t at) {
+    uint64_t word = 0;
+    return pread(file.get(), &word, sizeof(word), at) > 0 && word == magic;
+  };
+  constexpr off_t kPage = pmem::kPageBytes;
+  const off_t end = lseek(file.get(), 0, SEEK_END);
+  return has(logstore::kPoolMagic, pmem::kGuardBytes) ||
+         has(pmem::kPoolFileMagic, end - 2 * kPage) ||
+         has(pmem::kPoolFileMagic, end - kPage);
+}
 
 absl::Status WithPath(const std::string& path, const absl::Status& status) {
   if (absl::StrContains(status.message(), path)) return status;

@@ -37,6 +37,10 @@ class MappedPoolFile {
   const bool may_lag_;
 };
 
+// Returns true if the regular file begins or ends as a pool does, so also for
+// most corrupt ones.
+bool LooksLikePool(const std::string& path);
+
 // Puts `path` before the message, unless the message names it.
 absl::Status WithPath(const std::string& path, const absl::Status& status);
 

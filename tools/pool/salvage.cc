@@ -11,6 +11,7 @@
 #include "logstore/missing.h"
 #include "replica/backup_log.h"
 #include "replica/missing_values.h"
+#include "replica/shard_time.h"
 
 namespace whale::tools {
 namespace {
@@ -196,7 +197,8 @@ void FindLostSettled(const PoolCopies& copies, std::vector<std::string>* lost) {
 }
 
 absl::Status IndexCopy(ShardId shard, PoolCopy* copy,
-                       replica::MissingValues* missing) {
+                       replica::MissingValues* missing,
+                       replica::ShardTime* time) {
   copy->newest = std::make_unique<logstore::Index>(copy->pool->base());
   const auto take = [&](Lsn lsn, const RecordHeader& record) {
     if (lsn >= copy->end) return;
@@ -206,6 +208,8 @@ absl::Status IndexCopy(ShardId shard, PoolCopy* copy,
       missing->OnMissing(record);
     } else if (record.type == logstore::RecordType::kLost) {
       missing->OnLost(record);
+    } else if (record.type == logstore::RecordType::kTime) {
+      time->LearnCommitted(record.request, /*lag_ms=*/record.session);
     }
   };
   return copy->pool->Walk(shard, take).status();
@@ -272,7 +276,7 @@ ShardCounts NewestCounts(std::span<const PoolView* const> pools) {
 }
 
 absl::StatusOr<SalvagedShard> SalvageShard(
-    std::span<const PoolView* const> pools, ShardId shard, uint64_t now_ms) {
+    std::span<const PoolView* const> pools, ShardId shard, uint64_t wall_ms) {
   WHALE_ASSIGN_OR_RETURN(PoolCopies copies, FindCopies(pools, shard));
   SalvagedShard salvaged;
   FindLostRanges(copies, SetEnds(&copies), &salvaged.lost);
@@ -282,12 +286,14 @@ absl::StatusOr<SalvagedShard> SalvageShard(
     salvaged.lost.emplace_back("the writes after an unfinished copy");
   }
   replica::MissingValues missing;
-  uint64_t time_ms = now_ms;
+  replica::ShardTime time;
   for (PoolCopy& copy : copies) {
-    WHALE_RETURN_IF_ERROR(IndexCopy(shard, &copy, &missing));
-    time_ms = std::max(time_ms, copy.view.time_ms);
+    WHALE_RETURN_IF_ERROR(IndexCopy(shard, &copy, &missing, &time));
     salvaged.has_corruption |= copy.view.damaged_places() > 0;
   }
+  const replica::ShardTime::Stamp last = time.ordered();
+  salvaged.time_ms =
+      std::max(last.time_ms, wall_ms - std::min(wall_ms, last.lag_ms));
   const ShardCounts counts = NewestCounts(pools);
   const bool all_have_left =
       std::ranges::all_of(copies, [](const PoolCopy& copy) {
@@ -301,7 +307,7 @@ absl::StatusOr<SalvagedShard> SalvageShard(
       const bool has_moved = !copy.pool->Keeps(counts, shard, record);
       const bool is_absent =
           (has_moved && !all_have_left) || logstore::IsTombstone(record) ||
-          logstore::HasExpired(record, time_ms) ||
+          logstore::HasExpired(record, salvaged.time_ms) ||
           missing.Hiding(hash, record.key_bytes, logstore::VersionOf(record)) !=
               nullptr ||
           WasDeleted(copies, hash, record, &salvaged);
@@ -309,7 +315,7 @@ absl::StatusOr<SalvagedShard> SalvageShard(
       (has_moved ? salvaged.moved : salvaged.records).push_back(&record);
     });
   }
-  missing.Expire(time_ms);
+  missing.Expire(salvaged.time_ms);
   salvaged.missing_values = missing.missing_count();
   return salvaged;
 }

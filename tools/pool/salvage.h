@@ -28,6 +28,8 @@ struct SalvagedShard {
   // Likewise for the keys that splits have moved to other shards. Empty unless
   // all these logs have left the shard, and so may be from before a split.
   std::vector<const logstore::RecordHeader*> moved;
+  // What the shard's clock shows now. No key of these lists has expired by it.
+  uint64_t time_ms = 0;
   // Committed values that no replica ever got, and that still count.
   size_t missing_values = 0;
   // Places of the log that no pool has intact, as text. Their keys are unknown:
@@ -42,10 +44,11 @@ struct SalvagedShard {
   uint32_t pools_needed = 0;
 };
 
-// Keys expire by the shard's time, or by `now_ms` if that is later. Errors:
+// Keys expire as if the servers started at `wall_ms`: the shard's clock keeps
+// the lag behind the wall clock that its last time record has. Errors:
 // kNotFound (no pool has the shard), kDataLoss (no pool has its state).
 absl::StatusOr<SalvagedShard> SalvageShard(
-    std::span<const PoolView* const> pools, ShardId shard, uint64_t now_ms);
+    std::span<const PoolView* const> pools, ShardId shard, uint64_t wall_ms);
 
 // How far the cluster's splits were. Shards from `kept` on have no keys of
 // their own yet. REQUIRES: there is a pool.

@@ -38,6 +38,9 @@ struct Replica {
   size_t known_committed = kWrites.size();
   ShardCounts counts;
   bool is_learner = false;
+  // Not 0: all keys expire at 2000, and the shard's clock showed 1000 when the
+  // wall clock was so far ahead.
+  uint64_t lag_ms = 0;
 };
 
 class SalvageTest : public testing::Test {
@@ -50,13 +53,22 @@ class SalvageTest : public testing::Test {
   static void Write(const Replica& replica, logstore::Pool* pool) {
     logstore::Log log(pool, kShard);
     ASSERT_TRUE(log.AddSegment(1));
+    if (replica.lag_ms != 0) {
+      log.Write(log.Reserve(0, 0),
+                {.type = logstore::RecordType::kTime,
+                 .epoch = kEpoch,
+                 .session = SessionId(replica.lag_ms),
+                 .request = RequestNumber(1000)},
+                "", "");
+    }
     std::vector<Lsn> lsns;
     for (const auto& [key, value] : kWrites) {
       lsns.push_back(log.Reserve(key.size(), value.size()));
       log.Write(lsns.back(),
                 {.type = value.empty() ? logstore::RecordType::kDelete
                                        : logstore::RecordType::kPut,
-                 .epoch = kEpoch},
+                 .epoch = kEpoch,
+                 .expiry = replica.lag_ms != 0 && !value.empty() ? 2000U : 0U},
                 key, value);
     }
     lsns.push_back(log.end());
@@ -86,7 +98,7 @@ class SalvageTest : public testing::Test {
   }
 
   std::map<std::string, std::string> Salvage(
-      const std::vector<Replica>& replicas) {
+      const std::vector<Replica>& replicas, uint64_t wall_ms = 0) {
     std::vector<const PoolView*> pools;
     for (const Replica& replica : replicas) {
       const std::string path = dir_ + "/" + std::to_string(views_.size());
@@ -104,7 +116,7 @@ class SalvageTest : public testing::Test {
       EXPECT_TRUE(file->CloseClean().ok());
       pools.push_back(views_.emplace_back(*PoolView::Open(path)).get());
     }
-    salvaged_ = *SalvageShard(pools, kShard, /*now_ms=*/0);
+    salvaged_ = *SalvageShard(pools, kShard, wall_ms);
     std::map<std::string, std::string> keys;
     for (const logstore::RecordHeader* record : salvaged_.records) {
       EXPECT_TRUE(keys.emplace(KeyOf(*record), ValueOf(*record)).second);
@@ -121,6 +133,15 @@ class SalvageTest : public testing::Test {
   std::vector<std::unique_ptr<PoolView>> views_;
   SalvagedShard salvaged_;
 };
+
+TEST_F(SalvageTest, KeysExpireByTheClockOfTheShard) {
+  const Replica lagging{.lag_ms = 60'000};
+  EXPECT_EQ(Salvage({lagging}, /*wall_ms=*/61'999).size(), 3u);
+  EXPECT_EQ(salvaged_.time_ms, 1999u);
+  EXPECT_THAT(Salvage({lagging}, /*wall_ms=*/62'000), IsEmpty());
+  EXPECT_EQ(Salvage({lagging}, /*wall_ms=*/5).size(), 3u);
+  EXPECT_EQ(salvaged_.time_ms, 1000u);
+}
 
 TEST_F(SalvageTest, UnfinishedCopyAloneIsNotTheShard) {
   Salvage({{.is_learner = true}});

@@ -45,7 +45,7 @@ ByteSource RefuseCutLine(ByteSource source) {
     if (got > 0) last = to[got - 1];
     if (got > 0 || last == '\n' || last == '\r') return got;
     return absl::InvalidArgumentError(
-        "the pipe ends within a line, which is not loaded; check that the "
+        "the pipe ends within a line, which is not used; check that the "
         "command that wrote it has succeeded. If the line is complete, end it "
         "with a newline, as `awk 1` does");
   };
