@@ -146,8 +146,33 @@ bool IsPadded(const std::string& field) {
   return field.starts_with(' ') || field.ends_with(' ');
 }
 
+// A data frame without names has the header "0,1".
+absl::Status CheckColumnNumber(const std::string& given, const CsvRow& first,
+                               const CsvLayout& layout) {
+  size_t number = 0;
+  if (!absl::SimpleAtoi(given, &number)) return absl::OkStatus();
+  if (number == 0) {
+    return absl::InvalidArgumentError(
+        "there is no column 0; the first column has the number 1");
+  }
+  const auto named = ColumnByName(first, given);
+  if (!layout.has_header || !named || *named + 1 == number)
+    return absl::OkStatus();
+  return AtLine(
+      first.line,
+      absl::StrCat(
+          number, " is the number of one column, and the name of column ",
+          *named + 1,
+          "; to choose by numbers from 1, give --header no --skip-rows ",
+          layout.rows_before_data));
+}
+
 absl::Status ChooseColumns(const CsvRow& first, const CsvOptions& options,
                            CsvLayout* layout) {
+  for (const std::string& given :
+       {options.key_column, options.value_column, options.ttl_column}) {
+    WHALE_RETURN_IF_ERROR(CheckColumnNumber(given, first, *layout));
+  }
   const ColumnMatch match(layout->has_header ? first : CsvRow(), options);
   if (!match.unknown.empty()) {
     return absl::InvalidArgumentError(

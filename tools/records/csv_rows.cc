@@ -1,5 +1,7 @@
 #include "tools/records/csv_rows.h"
 
+#include <algorithm>
+#include <span>
 #include <string_view>
 #include <utility>
 
@@ -54,6 +56,29 @@ void CsvRows::OnRowEnd(int, void* rows) {
   static_cast<CsvRows*>(rows)->is_row_complete_ = true;
 }
 
+// libcsv either refuses or takes all stray quotes. But after a quoted field, or
+// after nothing but spaces, a quote shows that the row would be misread.
+bool CsvRows::Parse(std::string_view text) {
+  const auto parse = [&](size_t bytes) {
+    text.remove_prefix(
+        csv_parse(&parser_, text.data(), bytes, OnField, OnRowEnd, this));
+  };
+  for (parse(text.size()); !text.empty(); parse(text.size())) {
+    const std::span field(parser_.entry_buf, parser_.entry_pos);
+    if (parser_.quoted != 0 || text[0] != '"' ||
+        std::ranges::all_of(field, [](auto byte) { return byte == ' '; })) {
+      return false;
+    }
+    const auto strict = static_cast<unsigned char>(csv_get_opts(&parser_));
+    csv_set_opts(&parser_, CSV_REPALL_NL);
+    const size_t left = text.size();
+    parse(1);
+    csv_set_opts(&parser_, strict);
+    if (text.size() == left) return false;  // there is no memory for the field
+  }
+  return true;
+}
+
 absl::Status CsvRows::ParseLine() {
   if (position_ == buffer_.size()) {
     buffer_.clear();
@@ -73,8 +98,7 @@ absl::Status CsvRows::ParseLine() {
   const std::string_view piece = unread.substr(0, run + 1);
   position_ += piece.size();
   if (row_bytes_ == 0) row_.is_quoted = piece.starts_with('"');
-  if (csv_parse(&parser_, piece.data(), piece.size(), OnField, OnRowEnd,
-                this) != piece.size()) {
+  if (!Parse(piece)) {
     return AtLine(
         row_.line,
         "a quote is in the wrong place; put the whole field in quotes "

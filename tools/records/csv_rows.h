@@ -1,6 +1,7 @@
 // The rows of CSV (RFC 4180), parsed by libcsv, counted and bounded.
 //
 // Lines may end with LF, CRLF or CR. Rows of spaces and delimiters are skipped.
+// A quote within a field that does not begin with one is text.
 //
 // Thread-safety: none.
 #ifndef WHALE_TOOLS_RECORDS_CSV_ROWS_H_
@@ -12,6 +13,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -57,6 +59,8 @@ class CsvRows {
   static void OnRowEnd(int terminator, void* rows);
   // Parses up to the next line end, so at most one row is completed.
   absl::Status ParseLine();
+  // Returns false at a quote in the wrong place.
+  bool Parse(std::string_view text);
 
   ByteSource source_;
   csv_parser parser_{};

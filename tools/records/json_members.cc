@@ -75,7 +75,9 @@ class JsonMemberParser::Walk {
       if (!is_null) return simdjson::INCORRECT_TYPE;
       text = "";
     }
-    if (member != nullptr) *member = {type == Type::string, std::string(text)};
+    if (member == nullptr) return simdjson::SUCCESS;
+    *member = {type == Type::string, std::string(text)};
+    if (type == Type::boolean) member->literal = text;
     return simdjson::SUCCESS;
   }
 
@@ -91,6 +93,7 @@ class JsonMemberParser::Walk {
   }
 
   static simdjson::error_code ReadNumber(Value value, JsonMember* member) {
+    const std::string_view token = value.raw_json_token();
     if (int64_t number = 0; !value.get_int64().get(number)) {
       if (member != nullptr) *member = {.text = absl::StrCat(number)};
     } else if (uint64_t large = 0; !value.get_uint64().get(large)) {
@@ -99,6 +102,9 @@ class JsonMemberParser::Walk {
       double real = 0;
       SIMDJSON_TRY(value.get_double().get(real));
       if (member != nullptr) *member = {.text = absl::StrFormat("%f", real)};
+    }
+    if (member != nullptr) {
+      member->literal = token.substr(0, token.find_first_of(" \t\r\n"));
     }
     return simdjson::SUCCESS;
   }

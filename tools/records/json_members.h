@@ -24,6 +24,7 @@ struct JsonMember {
   // A number in digits, "true" or "false"; empty for null, and "?" for an array
   // or object.
   std::string text;
+  std::string literal;  // a number or boolean as it is written; else empty
 };
 
 struct JsonMembers {

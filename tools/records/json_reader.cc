@@ -23,9 +23,11 @@ absl::StatusOr<std::string> BytesOfMember(JsonMembers* members,
       absl::Base64Unescape(base64->text, &bytes)) {
     return bytes;
   }
+  if (plain != nullptr && !plain->literal.empty()) return plain->literal;
   if (plain != nullptr) {
-    return AtLine(
-        line, absl::StrCat("\"", name, "\" is not a string; put it in quotes"));
+    return AtLine(line, absl::StrCat("\"", name,
+                                     "\" is null, an array or an object; make "
+                                     "it a string, as jq's tojson does"));
   }
   return AtLine(line,
                 absl::StrCat("neither a string \"", name,

@@ -1,8 +1,8 @@
 // Records as JSON objects: one per line, or in an array.
 //
 // {"key": "...", "value": "..."}; "key_base64" and "value_base64" for bytes
-// that are not UTF-8; "ttl_ms" for a TTL. Other members are ignored,
-// with one warning for each name.
+// that are not UTF-8; "ttl_ms" for a TTL. A number or boolean is taken as it is
+// written. Other members are ignored, with one warning for each name.
 //
 // Thread-safety: none.
 #ifndef WHALE_TOOLS_RECORDS_JSON_READER_H_
