@@ -17,6 +17,7 @@ from kube import CHART, ROOT, Namespace, run, until
 
 sys.path.insert(0, str(ROOT / "tests"))
 from life.manual import OLD_RELEASE  # noqa: E402
+from support.backups import mark_restore_unfinished  # noqa: E402
 from support.cluster import Cluster  # noqa: E402
 
 DB = Namespace("values")
@@ -325,6 +326,16 @@ class Hooks(unittest.TestCase):
         self.assertIn("the cluster has keys", self.hook("restore", "restore.claim=a", fails=True))
         self.cluster.tool("delete", "key")
         self.assertIn("1 keys", self.hook("restore", "restore.claim=a"))
+        self.assertIn("already restored", self.hook("restore", "restore.claim=a"))
+
+        (receipt,) = Path().glob(".restored-into-*")
+        receipt.unlink()
+        mark_restore_unfinished(self.cluster)
+        self.cluster.tool("put", "key", "newer")
+        for _ in range(2):
+            self.assertIn("unrestored-", self.hook("restore", "restore.claim=a", fails=True))
+        self.assertEqual(self.cluster.tool("get", "key").stdout, b"newer")
+        Path(f"{receipt}.problems").unlink()
         self.assertIn("already restored", self.hook("restore", "restore.claim=a"))
 
     def test_4_restore_tells_new_coordinators_their_first_version(self):

@@ -212,7 +212,7 @@ class BreaksTest(TestCase):
         verified = run(WHALE, "backup", self.backups, "--verify", "--json").stdout
         self.assertEqual(json.loads(verified)["keys"], len(KEYS))
 
-        fail_until(b"run it again with --overwrite", "restore", self.backups, "--overwrite")
+        fail_until(b"run the same command again", "restore", self.backups, "--overwrite")
         cluster.start(server)
         self.await_shards(cluster)
         self.assertIn(b"a restore had not finished",

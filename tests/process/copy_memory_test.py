@@ -39,7 +39,8 @@ class CopyMemoryTest(unittest.TestCase):
         cluster.wait_until_served_by(*SERVERS)
         self.peaks = self.enterContext(heap_peaks_mib(cluster))
         self.empty_mib = max(self.peaks.values())
-        cluster.tool("load", "-", "--format", "tsv",
+        # Records that are written together must have different keys, or only the last one is sent.
+        cluster.tool("load", "-", "--format", "tsv", "--in-flight", 5000,
                      stdin="".join(f"k{i % KEYS}\tv\n" for i in range(WRITES)).encode())
         self.check("load")
 

@@ -35,7 +35,8 @@ class ScaleTest(unittest.TestCase):
         self.tool = self.cluster.tool
 
     def load(self, lines):
-        self.tool("load", "-", "--format", "tsv",
+        # Records that are written together must have different keys, or only the last one is sent.
+        self.tool("load", "-", "--format", "tsv", "--in-flight", 5000,
                   stdin="".join(f"{line}\n" for line in lines).encode())
 
     def json(self, *words):

@@ -65,16 +65,11 @@ class PagesTest(unittest.TestCase):
 
     def test_deleted_keys_come_back_and_later_writes_stay(self):
         blocks = manual.all_blocks()
-        steps = "".join(f"{command.text}\n" for number in (1, 2) for command
-                        in manual.commands_of(blocks[f"backups#get-back-deleted-keys/{number}"]))
-        for shown, real in (("7700", str(PORT + 30)), ("16GiB", "128MiB"),
-                            ("DIRECTORY", "backups"), ("NUMBER", "1"),
-                            ("env -i", "env -i WHALE_TIMEOUT=60s WHALE_LEASE=10s")):
-            steps = steps.replace(shown, real)
+        (command,) = manual.commands_of(blocks["backups#get-back-deleted-keys/1"])
+        step = command.text.replace("DIRECTORY", "backups").replace("NUMBER", "1")
         self.follow(START, CONNECT, "whale put user/a old; whale put user/b old\n",
                     "whale backup backups; whale delete --prefix user/; whale put user/b new\n",
-                    "set -m\n", "trap 'kill %scratch; wait %scratch || true' EXIT\n", steps,
-                    "whale dump after.tsv\n")
+                    f'{step} || echo "exit code $?"\n# exit code 2\n', "whale dump after.tsv\n")
         self.assertCountEqual((self.work / "after.tsv").read_text().splitlines(),
                               ["greeting\thello", "user/a\told", "user/b\tnew"])
 

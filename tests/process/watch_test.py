@@ -127,7 +127,8 @@ class CleaningTest(Watching):
     def test_it_says_that_it_fell_behind(self):
         watch = self.watch("--prefix", "none")
         watch.send_signal(signal.SIGSTOP)
-        run("load", "--quiet", "-", data=(b"key\t" + b"v" * (1 << 20) + b"\n") * 80)
+        run("load", "--quiet", "--in-flight=1", "-",
+            data=(b"key\t" + b"v" * (1 << 20) + b"\n") * 80)
         watch.send_signal(signal.SIGCONT)
         self.finish(watch, 2, "fell behind the log of shard 0")
 

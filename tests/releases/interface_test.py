@@ -57,9 +57,9 @@ class RulesTest(unittest.TestCase):
         self.assertEqual(missing(facts, "", breaking="`whale list --prefix` is gone."), [])
 
     def test_changed_default_passes_only_if_the_changelog_names_it(self):
-        facts = without("load --in-flight = ") | {"default whale load --in-flight = 512"}
-        self.assertEqual(missing(facts, ""), ["default whale load --in-flight = 256"])
-        self.assertEqual(missing(facts, "", breaking="`--in-flight` is now 512."), [])
+        facts = without("load --timeout = ") | {"default whale load --timeout = 9s"}
+        self.assertEqual(missing(facts, ""), ["default whale load --timeout = 5s"])
+        self.assertEqual(missing(facts, "", breaking="`--timeout` is now 9s."), [])
 
     def test_name_of_a_removed_command_covers_its_flags(self):
         facts = without(r"^\w+ whale admin drain\b")
@@ -124,14 +124,14 @@ class InterfaceTest(unittest.TestCase):
     def test_changed_command_line_is_found(self):
         changed = self.work / "whale"
         changed.write_text(f"""#!/bin/sh
-{shlex.quote(WHALE)} "$@" | sed 's/^  --prefix /  --begins /; s/ 256)/ 512)/'
+{shlex.quote(WHALE)} "$@" | sed 's/^  --prefix /  --begins /; s/ 5s)/ 9s)/'
 """)
         changed.chmod(0o755)
         facts = [*interface.command_line(str(changed), "list"),
                  *interface.command_line(str(changed), "load")]
         self.assertEqual(
-            missing(facts, "flag whale list ", "default whale load "),
-            ["default whale load --in-flight = 256",
+            missing(facts, "flag whale list ", "default whale load --timeout "),
+            ["default whale load --timeout = 5s",
              "flag whale list --prefix VALUE"])
 
     def test_changed_grpc_api_is_found(self):

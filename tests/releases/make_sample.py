@@ -94,7 +94,7 @@ def kill_under_load(cluster: Cluster, writer: Writer, server: int) -> None:
     keys = [b"busy%d" % i for i in range(50)]
     with subprocess.Popen(
             [cluster.whale, "load", "--cluster", cluster.address, "--timeout",
-             "60s", "--quiet", "-"], stdin=subprocess.PIPE,
+             "60s", "--quiet", f"--in-flight={len(keys)}", "-"], stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL) as load:
         assert load.stdin is not None
         for turn in range(40):

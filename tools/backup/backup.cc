@@ -11,6 +11,7 @@
 #include "common/printable.h"
 #include "common/status_macros.h"
 #include "tools/backup/breaks.h"
+#include "tools/backup/choice.h"
 #include "tools/backup/cluster_source.h"
 #include "tools/backup/files/history.h"
 #include "tools/backup/inspection.h"
@@ -81,6 +82,8 @@ absl::Status MakeBackup(const BackupFlags& flags, const Options& options) {
 }
 
 int RunBackup(const BackupFlags& flags, const Options& options) {
+  const absl::Status directory = CheckIsNoStream(flags.job.path);
+  if (!directory.ok()) return PrintError(directory);
   if (flags.list && flags.verify) {
     return PrintError(absl::InvalidArgumentError(
         "--list reads no data and --verify reads all; give one of them"));

@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "client/sdk/internals.h"
+#include "client/sdk/multi_write.h"
+#include "client/sdk/sdk_impl.h"
 #include "common/check.h"
 #include "common/outage.h"
 
@@ -45,12 +47,13 @@ void BulkClient::GetAsync(const std::string& key, const ReadOptions& options,
       });
 }
 
-void BulkClient::PutAsync(std::string_view key, std::string_view value,
-                          const WriteOptions& options, Client::WriteDone done) {
-  client::Core& core = ClientInternals::CoreOf(*client_);
-  core.SetPipeline(kBulkPipeline);
-  client_->PutAsync(key, value, options, std::move(done));
-  core.SetPipeline(0);
+void BulkClient::WriteAsync(client::MultiWriteCall* call, bool* has_ended) {
+  // The pipeline stays set, because replies start the call's later writes.
+  ClientInternals::CoreOf(*client_).SetPipeline(kBulkPipeline);
+  call->Start(client_, ClientInternals::ImplOf(*client_).Later(
+                           [has_ended](const client::OperationResult&) {
+                             *has_ended = true;
+                           }));
 }
 
 // It does not wait inside the client, which would end the puts before this

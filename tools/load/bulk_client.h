@@ -13,11 +13,14 @@
 
 #include <cstdint>
 #include <string>
-#include <string_view>
 
 #include "absl/time/time.h"
 #include "common/clock.h"
 #include "whale/client.h"
+
+namespace whale::client {
+class MultiWriteCall;
+}  // namespace whale::client
 
 namespace whale::tools {
 
@@ -32,8 +35,8 @@ class BulkClient {
   // flight, call Poll before any synchronous call of the client.
   void GetAsync(const std::string& key, const ReadOptions& options,
                 Client::ReadDone done);
-  void PutAsync(std::string_view key, std::string_view value,
-                const WriteOptions& options, Client::WriteDone done);
+  // Sets `has_ended` in a later Poll. Both live until then.
+  void WriteAsync(client::MultiWriteCall* call, bool* has_ended);
   void Poll(absl::Duration max_wait);
 
  private:

@@ -14,6 +14,7 @@
 #include "common/printable.h"
 #include "common/reserved_keys.h"
 #include "common/status_macros.h"
+#include "gateway/store/database_keys.h"
 #include "tools/base/output.h"
 #include "tools/base/shell_word.h"
 #include "tools/load/load_redis.h"
@@ -32,6 +33,7 @@ namespace {
 
 struct LoadCommandFlags : LoadFlags {
   std::string format = "auto";
+  int database = 0;
   CsvOptions csv;
   LoadRedisFlags redis;
   std::string file;
@@ -41,23 +43,38 @@ struct LoadCommandFlags : LoadFlags {
 // The records so far must not wait for a pipe that has nothing to read.
 void BeforeRead(const InputFile& input, Loader* loader) {
   pollfd readable{.fd = input.fd(), .events = POLLIN};
-  while (loader->has_writes_in_flight() &&
-         poll(&readable, 1, /*timeout=*/0) == 0) {
+  while (loader->has_writes() && poll(&readable, 1, /*timeout=*/0) == 0) {
     loader->Turn(absl::Milliseconds(1));
   }
 }
 
-absl::Status PutAll(RecordReader* reader, WriteOptions write, Client* client,
-                    Loader* loader) {
+// The keys of a dump name their database, except those of database 0.
+absl::Status RemoveDatabasePrefix(int database, std::string* key) {
+  if (database == 0 || !IsReservedKey(*key)) return absl::OkStatus();
+  const auto [named, name] = gateway::SplitStoredKey(*key);
+  if (named != database) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "the key ", QuotedInput(name), " does not belong to database ",
+        database, "; load a dump of several databases without --database"));
+  }
+  key->erase(0, gateway::kDatabasePrefixBytes);
+  return absl::OkStatus();
+}
+
+absl::Status PutAll(RecordReader* reader, const LoadCommandFlags& flags,
+                    Client* client, Loader* loader) {
+  WriteOptions write = flags.write;
   VolumeKeyLoader volumes(client, loader);
   while (true) {
-    WHALE_ASSIGN_OR_RETURN(const auto record, reader->Next());
+    WHALE_ASSIGN_OR_RETURN(auto record, reader->Next());
     if (!record) return volumes.Finish();
+    const bool is_ordinary = CheckOrdinaryKey(record->key).ok();
+    WHALE_RETURN_IF_ERROR(RemoveDatabasePrefix(flags.database, &record->key));
     write.lifetime = record->lifetime_ms != 0
                          ? absl::Milliseconds(record->lifetime_ms)
                          : absl::InfiniteDuration();
     write.typed = record->typed;
-    WHALE_RETURN_IF_ERROR(CheckOrdinaryKey(record->key).ok()
+    WHALE_RETURN_IF_ERROR(is_ordinary
                               ? loader->Put(record->key, record->value, write)
                               : volumes.Put(record->key, record->value, write));
   }
@@ -118,7 +135,18 @@ absl::StatusOr<std::unique_ptr<RecordReader>> OpenReader(
 int LoadFile(const LoadCommandFlags& flags) {
   if (flags.redis.target_database.value_or(0) != 0) {
     return PrintError(absl::InvalidArgumentError(
-        "--target-database is only for a URL of Redis, not for a file"));
+        "--target-database is only for a URL of Redis, not for a file; give "
+        "--database"));
+  }
+  // A setting that is meant for `whale list` must not move database 0 of a dump
+  // over the keys of another one.
+  if (flags.database != 0 && !flags.options->HasArgument("--database")) {
+    return PrintError(absl::InvalidArgumentError(absl::StrCat(
+        "nothing was loaded: the environment or the file of settings names "
+        "database ",
+        flags.database, "; give --database ", flags.database,
+        " to load into it, or --database 0, which also restores all databases "
+        "of a dump")));
   }
   auto input = OpenInput(flags);
   if (!input.ok()) return PrintError(input.status());
@@ -129,16 +157,16 @@ int LoadFile(const LoadCommandFlags& flags) {
         if (loader) BeforeRead(*input, &*loader);
         auto got = input->Read(to, max_bytes);
         // A disk may have stalled, and a volume's key takes synchronous calls.
-        if (loader) loader->Turn(absl::ZeroDuration());
+        if (loader) loader->Poll();
         return got;
       });
   if (!reader.ok()) return PrintError(reader.status());
   const auto client = ConnectTo(flags.cluster);
   if (!client.ok()) return PrintError(client.status());
-  Loader& writer = loader.emplace(flags, client->get());
-  absl::Status status =
-      writer.Finish(input->name(),
-                    PutAll(reader->get(), flags.write, client->get(), &writer));
+  Loader& writer = loader.emplace(flags, client->get(),
+                                  gateway::DatabasePrefix(flags.database));
+  absl::Status status = writer.Finish(
+      input->name(), PutAll(reader->get(), flags, client->get(), &writer));
   if (status.ok()) {
     status = PrintLoadSummary(input->name(), flags, writer, skipped);
   }
@@ -155,6 +183,12 @@ int RunLoad(const LoadCommandFlags& flags) {
   if (flags.format != "auto" || flags.csv != CsvOptions()) {
     return PrintError(absl::InvalidArgumentError(
         "--format and the flags for CSV are only for a file, not for Redis"));
+  }
+  if (flags.options->HasArgument("--database") ||
+      (flags.database != 0 && !flags.redis.target_database)) {
+    return PrintError(absl::InvalidArgumentError(
+        "nothing was loaded: --database and its setting are for a file; for "
+        "Redis, choose the database to write to with --target-database"));
   }
   return LoadFromRedis(flags.file, flags, flags.redis);
 }
@@ -210,6 +244,8 @@ void RegisterLoad(Program& program) {
       "load", "Writes the records of a file, or the keys of a Redis",
       "Formats:\n"
       "  tsv     key TAB value; \\t \\n \\r \\\\ are escapes\n"
+      "  raw     key TAB value without escapes, as from sqlite3 -tabs or jq "
+      "-r\n"
       "  csv     columns named key and value, or only two columns, or those\n"
       "          that --key-column and --value-column choose\n"
       "  json    {\"key\": .., \"value\": ..} on each line or in an array;\n"
@@ -235,11 +271,16 @@ void RegisterLoad(Program& program) {
   AddClusterFlags(&command.options, &flags->cluster);
   AddDurabilityFlag(&command.options, &flags->write);
   AddChoice(&command.options, "format", &flags->format,
-            "tsv, csv, json, consul, etcd or dpkg; auto: one of the first "
+            "tsv, csv, json, raw, consul, etcd or dpkg; auto: one of the first "
             "three, by the file's name and first lines");
   AddCsvFlags(&command.options, &flags->csv);
-  command.options.AddCount("in-flight", &flags->in_flight, "writes in flight",
-                           1, 65536);
+  command.options.AddCount(
+      "database", &flags->database,
+      "database of the gateway for the keys of a file; only on the command "
+      "line. With 0, the keys of a dump return to their own databases",
+      0, gateway::kDatabaseCount - 1);
+  command.options.AddCount("in-flight", &flags->in_flight,
+                           "max records that are written together", 1, 65536);
   command.options.AddFlag("quiet", &flags->quiet, "no progress lines");
   command.options.AddFlag("json", &flags->json, "print the summary as JSON");
   command.options.AddFlag(

@@ -16,6 +16,7 @@ struct LoadRedisFlags {
   SourceOptions source;
   std::string password;
   std::string password_file;
+  bool allows_stale_source = false;
   std::optional<int> target_database;  // none: that of the URL
 };
 

@@ -1,44 +1,25 @@
 #include "tools/load/loader.h"
 
-#include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "common/printable.h"
-#include "common/status_macros.h"
-#include "common/units.h"
+#include "common/check.h"
 #include "tools/base/output.h"
 
 namespace whale::tools {
-namespace {
-
-// The client copies each value in flight, and sends 16 MiB of them at a time.
-constexpr uint64_t kMaxBytesInFlight = 32 * kMiB;
-constexpr absl::Duration kLoaderWait = absl::Milliseconds(100);
-
-}  // namespace
 
 absl::Status Loader::Put(const std::string& key, std::string_view value,
                          const WriteOptions& options) {
-  // Writes in flight together may take effect in any order.
-  while (keys_.size() >= max_in_flight_ ||
-         bytes_in_flight_ >= kMaxBytesInFlight || keys_.contains(key)) {
-    Turn(kLoaderWait);
-  }
-  WHALE_RETURN_IF_ERROR(status_);
-  const std::string* const in_flight = &*keys_.insert(key).first;
-  const uint64_t size = key.size() + value.size();
-  bytes_in_flight_ += size;
+  WHALE_CHECK(!options.if_absent || on_existing_ != nullptr);
   const std::string stored_key = key_prefix_ + key;
   retention_.Add(stored_key, options);
-  client_.PutAsync(stored_key, value, options,
-                   [this, in_flight, size](absl::StatusOr<WriteResult> put) {
-                     Done(*in_flight, size, put.status());
-                   });
-  return absl::OkStatus();
+  return writer_.Add(
+      {.key = stored_key, .value = value, .options = options},
+      [this](const Mutation& put, bool wrote) { Done(put, wrote); });
 }
 
 void Loader::Turn(absl::Duration max_wait) {
-  client_.Poll(max_wait);
+  writer_.Send();
+  writer_.Poll(max_wait);
   progress_.Turn(records_);
 }
 
@@ -47,19 +28,14 @@ void Loader::Count(std::string_view key, std::string_view value) {
   bytes_ += key.size() + value.size();
 }
 
-absl::Status Loader::Drain() {
-  while (!keys_.empty()) Turn(kLoaderWait);
-  return status_;
-}
-
 absl::Status Loader::Finish(const std::string& source,
                             const absl::Status& reading) {
   absl::Status status = Drain();
+  // A write that failed may still have taken effect.
+  const bool has_written = records_ > 0 || !status.ok();
   status.Update(reading);
   if (status.ok()) status = CheckRetention();
   if (status.ok()) return status;
-  // A write that failed may still have taken effect.
-  const bool has_written = records_ > 0 || !status_.ok();
   return absl::Status(
       status.code(),
       absl::StrCat(source, ": ", status.message(), " (", records_,
@@ -69,18 +45,14 @@ absl::Status Loader::Finish(const std::string& source,
                                : ")"));
 }
 
-void Loader::Done(const std::string& key, uint64_t size,
-                  const absl::Status& status) {
-  if (status.ok()) {
-    ++records_;
-    bytes_ += size;
-  } else if (status_.ok()) {
-    status_ = absl::Status(status.code(),
-                           absl::StrCat("writing key ", QuotedInput(key),
-                                        " failed: ", status.message()));
+void Loader::Done(const Mutation& put, bool wrote) {
+  if (wrote) {
+    Count(put.key.substr(key_prefix_.size()), put.value);
+  } else {
+    retention_.Remove(put.key);
+    on_existing_(put);
   }
-  bytes_in_flight_ -= size;
-  keys_.erase(keys_.find(key));
+  progress_.Turn(records_);
 }
 
 std::string Loader::SummaryText() const {

@@ -22,6 +22,8 @@ void Retention::Add(std::string_view key, const WriteOptions& options) {
       std::min(options.expires, absl::Now() + options.lifetime);
 }
 
+void Retention::Remove(std::string_view key) { expiries_.erase(HashKey(key)); }
+
 absl::Status Retention::Check() {
   const ClusterInfo now = client_->cluster();
   if (now.loss_mark != before_.loss_mark) {

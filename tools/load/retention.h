@@ -25,6 +25,8 @@ class Retention {
 
   // Takes memory for each key, but only if the cluster evicts.
   void Add(std::string_view key, const WriteOptions& options);
+  // The write of this key has turned out to have no effect.
+  void Remove(std::string_view key);
   // After the last write. Lists all keys if the cluster evicts. Errors:
   // kDataLoss, kResourceExhausted (keys are gone), those of the listing.
   absl::Status Check();

@@ -1,6 +1,5 @@
 #include "tools/restore/cluster_target.h"
 
-#include <algorithm>
 #include <map>
 #include <string>
 #include <utility>
@@ -10,10 +9,10 @@
 #include "absl/time/clock.h"
 #include "common/printable.h"
 #include "common/status_macros.h"
-#include "common/units.h"
 #include "tools/backup/cluster_source.h"
 #include "tools/backup/volume_copy.h"
 #include "tools/load/bulk_client.h"
+#include "tools/load/bulk_writer.h"
 #include "tools/load/retention.h"
 
 namespace whale::tools {
@@ -51,64 +50,57 @@ class ClusterTarget final : public RefillTarget {
     if (std::exchange(has_written_, false)) {
       WHALE_RETURN_IF_ERROR(retention_.Check());
     }
-    for (const auto& mark : marks) {
-      if (!Reserve(kMinBytes).ok()) break;
-      bulk_.PutAsync(mark.first, mark.second, {},
-                     [this, &mark](const absl::StatusOr<WriteResult>& put) {
-                       bytes_in_flight_ -= kMinBytes;
-                       if (!put.ok()) Fail("writing", mark.first, put.status());
-                     });
+    for (const auto& [key, value] : marks) {
+      WHALE_RETURN_IF_ERROR(writer_.Add({.key = key, .value = value},
+                                        [](const Mutation&, bool) {}));
     }
     return Drain();
   }
 
   absl::Status PutIfAbsent(const Entry& entry,
                            std::function<void(bool)> done) override {
-    const uint64_t bytes = std::max<uint64_t>(entry.value.size(), kMinBytes);
-    WHALE_RETURN_IF_ERROR(Reserve(bytes));
-    WriteOptions write{.if_absent = true, .typed = entry.typed};
-    if (entry.expires_ms != 0) {
-      write.lifetime =
-          std::max(absl::FromUnixMillis(entry.expires_ms) - absl::Now(),
-                   absl::Milliseconds(1));
-    }
-    bulk_.PutAsync(
-        entry.key, entry.value, write,
-        [this, bytes, write, key = entry.key,
-         done = std::move(done)](const absl::StatusOr<WriteResult>& put) {
-          bytes_in_flight_ -= bytes;
-          if (put.ok()) {
+    WHALE_RETURN_IF_ERROR(status_);
+    return writer_.Add(
+        {.key = entry.key,
+         .value = entry.value,
+         .options = {.if_absent = true,
+                     .expires = ExpiryOf(entry),
+                     .typed = entry.typed}},
+        [this, done = std::move(done)](const Mutation& put, bool wrote) {
+          if (wrote) {
             has_written_ = true;
-            retention_.Add(key, write);
-          } else if (!absl::IsFailedPrecondition(put.status())) {
-            return Fail("writing", key, put.status());
+            retention_.Add(put.key, put.options);
           }
-          done(put.ok());
+          done(wrote);
         });
-    return absl::OkStatus();
   }
 
   absl::Status Get(const std::string& key,
                    std::function<void(const ReadResult*)> done) override {
-    WHALE_RETURN_IF_ERROR(Reserve(kGetBytes));
+    while (gets_in_flight_ == kMaxGetsInFlight) bulk_.Poll(kPause);
+    WHALE_RETURN_IF_ERROR(status_);
+    ++gets_in_flight_;
     bulk_.GetAsync(
         key, {},
         [this, key,
          done = std::move(done)](const absl::StatusOr<ReadResult>& read) {
-          bytes_in_flight_ -= kGetBytes;
+          --gets_in_flight_;
           if (read.ok()) return done(&*read);
           // A mark whose value was declared lost must not stop all refills.
           if (absl::IsNotFound(read.status()) ||
               (absl::IsDataLoss(read.status()) && !IsBackedUpAsKey(key))) {
             return done(nullptr);
           }
-          Fail("reading", key, read.status());
+          status_.Update({read.status().code(),
+                          absl::StrCat("reading key ", QuotedInput(key),
+                                       " failed: ", read.status().message())});
         });
     return absl::OkStatus();
   }
 
   absl::Status Drain() override {
-    while (bytes_in_flight_ != 0) bulk_.Poll(kPause);
+    status_.Update(writer_.Drain());
+    while (gets_in_flight_ != 0) bulk_.Poll(kPause);
     return status_;
   }
 
@@ -124,32 +116,17 @@ class ClusterTarget final : public RefillTarget {
 
  private:
   static constexpr absl::Duration kPause = absl::Milliseconds(50);
-  static constexpr uint64_t kWindowBytes = 32 * kMiB;
-  // What a small put counts as, and a get, whose size is not known.
-  static constexpr uint64_t kMinBytes = kWindowBytes / 256;
-  static constexpr uint64_t kGetBytes = kWindowBytes / 32;
-
-  absl::Status Reserve(uint64_t bytes) {
-    while (bytes_in_flight_ >= kWindowBytes) bulk_.Poll(kPause);
-    if (status_.ok()) bytes_in_flight_ += bytes;
-    return status_;
-  }
-
-  void Fail(const char* action, const std::string& key,
-            const absl::Status& error) {
-    status_.Update(absl::Status(error.code(),
-                                absl::StrCat(action, " key ", QuotedInput(key),
-                                             " failed: ", error.message())));
-  }
+  static constexpr int kMaxGetsInFlight = 32;
 
   const ClusterFlags& flags_;
   const ClientOptions options_;
   const std::unique_ptr<Client> client_;
   BulkClient bulk_;
+  BulkWriter writer_{&bulk_};
   const bool is_quiet_;
   Retention retention_;
   bool has_written_ = false;  // since the last marks
-  uint64_t bytes_in_flight_ = 0;
+  int gets_in_flight_ = 0;
   absl::Status status_;  // the first failure
 };
 

@@ -1,6 +1,7 @@
 // whale restore: writes the keys of a backup into a cluster.
 #include <memory>
 #include <nlohmann/json.hpp>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -9,8 +10,8 @@
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "common/printable.h"
-#include "common/reserved_keys.h"
 #include "common/status_macros.h"
+#include "gateway/store/database_keys.h"
 #include "tools/backup/choice.h"
 #include "tools/backup/cluster_source.h"
 #include "tools/backup/files/folder.h"
@@ -18,65 +19,17 @@
 #include "tools/backup/files/receipt.h"
 #include "tools/backup/files/shard_state.h"
 #include "tools/backup/first_version.h"
-#include "tools/backup/volume_copy.h"
 #include "tools/base/output.h"
 #include "tools/base/progress.h"
-#include "tools/load/loader.h"
 #include "tools/options/cluster_flags.h"
 #include "tools/options/program.h"
 #include "tools/restore/refill_plan.h"
 #include "tools/restore/restore_lost.h"
+#include "tools/restore/restorer.h"
 #include "whale/volume.h"
 
 namespace whale::tools {
 namespace {
-
-// Writes the keys of a backup.
-class Restorer {
- public:
-  Restorer(Client* client, const ClusterFlags& cluster, bool is_quiet)
-      : loader_({.cluster = cluster, .command = "restore", .quiet = is_quiet},
-                client) {}
-
-  absl::Status Restore(const BackupFolder& folder, size_t number) {
-    const absl::Status reading = WriteShards(folder, number);
-    WHALE_RETURN_IF_ERROR(loader_.Drain());
-    WHALE_RETURN_IF_ERROR(reading);
-    return loader_.CheckRetention();
-  }
-
-  uint64_t keys() const { return loader_.records(); }
-  uint64_t expired() const { return expired_; }
-  double seconds() const { return loader_.seconds(); }
-
- private:
-  absl::Status WriteShards(const BackupFolder& folder, size_t number) {
-    for (size_t shard = 0; shard < folder.ShardsOf(number); ++shard) {
-      WHALE_ASSIGN_OR_RETURN(ShardState state,
-                             ShardState::Read(folder, number, shard));
-      WHALE_RETURN_IF_ERROR(
-          state.Visit([this](const Entry& entry) { return Write(entry); }));
-    }
-    return absl::OkStatus();
-  }
-
-  absl::Status Write(const Entry& entry) {
-    // A release that knew no volumes may have backed up some of their changes.
-    if (!CheckOrdinaryKey(entry.key).ok()) return absl::OkStatus();
-    WriteOptions write{.typed = entry.typed};
-    if (entry.expires_ms != 0) {
-      write.lifetime = absl::FromUnixMillis(entry.expires_ms) - absl::Now();
-      if (write.lifetime <= absl::ZeroDuration()) {
-        ++expired_;
-        return absl::OkStatus();
-      }
-    }
-    return loader_.Put(entry.key, entry.value, write);
-  }
-
-  Loader loader_;
-  uint64_t expired_ = 0;
-};
 
 // kFailedPrecondition: there are keys or volumes.
 absl::Status CheckIsEmpty(Client* client, const ClientOptions& options) {
@@ -101,23 +54,32 @@ absl::Status CheckIsEmpty(Client* client, const ClientOptions& options) {
   return absl::OkStatus();
 }
 
-// Adds to the refusal of CheckIsEmpty what to do, with the harmless way first.
-absl::Status WithWaysToRestore(const absl::Status& refusal,
-                               const RestoreFlags& flags,
-                               const BackupHistory& history, Client* client) {
+// As CheckIsEmpty, unless the cluster has an unfinished restore of `source`.
+// The refusal says what to do, with the harmless ways first.
+absl::Status CheckIsEmptyOrUnfinished(const RestoreFlags& flags,
+                                      const BackupHistory& history,
+                                      const Manifest& source, Client* client) {
+  WHALE_ASSIGN_OR_RETURN(const ClientOptions options,
+                         ClientOptionsOf(flags.cluster));
+  const absl::Status refusal = CheckIsEmpty(client, options);
   if (!absl::IsFailedPrecondition(refusal)) return refusal;
-  std::string refill;
-  if (const auto facts = LookAtCluster(flags.cluster, client); facts.ok()) {
-    const auto plan = PlanRefill(history, flags.backup, *facts);
-    if (plan.ok() && !plan->sources.empty()) {
-      refill =
-          "give --lost to refill only the shards that were declared lost. "
-          "Otherwise ";
-    }
+  WHALE_ASSIGN_OR_RETURN(const ClusterFacts facts,
+                         LookAtCluster(flags.cluster, client));
+  const std::optional<RestoreReceipt>& last = facts.receipt;
+  if (last && last->began_us != 0 && !last->is_finished &&
+      last->source == BeginReceipt(source, facts, 0).source) {
+    return absl::OkStatus();
   }
-  return absl::FailedPreconditionError(
-      absl::StrCat(refusal.message(), "; ", refill,
-                   "restore into an empty one, or give ", kOverwriteAdvice));
+  const auto plan = PlanRefill(history, flags.backup, facts);
+  return absl::FailedPreconditionError(absl::StrCat(
+      refusal.message(), "; ",
+      plan.ok() && !plan->sources.empty()
+          ? "give --lost to refill only the shards that were declared lost. "
+            "Otherwise "
+          : "",
+      "restore into an empty one, give --prefix for only the absent keys of a "
+      "part, or give ",
+      kOverwriteAdvice));
 }
 
 // kFailedPrecondition: the target could give versions, and so fencing tokens,
@@ -147,31 +109,59 @@ absl::Status CheckVersionsGrow(const RestoreFlags& flags,
       " --allow-lower-versions"));
 }
 
-// Tells backups that the cluster is half filled, before the first write.
-absl::StatusOr<RestoreReceipt> AnnounceRestore(const ClusterFlags& flags,
-                                               const Manifest& source,
-                                               Client* client) {
+// A restore of a part writes no receipt. Otherwise it would close a break, and
+// pruning could remove the only backup that has the other parts.
+absl::Status RestoreAll(const RestoreFlags& flags, const Manifest& source,
+                        Client* client, Restorer* restorer) {
+  WHALE_ASSIGN_OR_RETURN(const ClientOptions options,
+                         ClientOptionsOf(flags.cluster));
   WHALE_ASSIGN_OR_RETURN(const ClusterFacts target,
-                         LookAtCluster(flags, client));
+                         LookAtCluster(flags.cluster, client));
+  // It tells backups that the cluster is half filled.
   RestoreReceipt receipt =
       BeginReceipt(source, target, absl::ToUnixMicros(absl::Now()));
-  const absl::Status status = WriteReceipt(receipt, client);
-  if (status.ok()) return receipt;
-  return absl::Status(status.code(),
-                      absl::StrCat("nothing was restored: ", status.message()));
-}
-
-void FinishReceipt(RestoreReceipt receipt, Client* client) {
+  WHALE_RETURN_IF_ERROR(WriteReceipt(receipt, client));
+  WHALE_RETURN_IF_ERROR(restorer->RestoreKeys());
+  WHALE_RETURN_IF_ERROR(restorer->RestoreVolumes(options));
   receipt.is_finished = true;
-  const absl::Status status = WriteReceipt(receipt, client);
-  if (status.ok()) return;
-  PrintNote(absl::StrCat(
-      "whale: warning: all was restored, but the next backup may report an "
-      "unfinished restore: ",
-      status.message()));
+  return WriteReceipt(receipt, client);
 }
 
-absl::Status PartialRestoreError(const BackupHistory& history,
+void PrintRestored(const RestoreFlags& flags, const BackupFolder& folder,
+                   const Restorer& restorer) {
+  const RestoreReport& report = restorer.report();
+  const size_t number = folder.backups().size();
+  const std::string& time = folder.backups().back().time;
+  if (flags.json) {
+    std::vector<std::string> files = report.saved_files;
+    for (std::string& path : files) path = Printable(path);
+    const nlohmann::ordered_json out = {{"backup", number},
+                                        {"time", time},
+                                        {"keys", restorer.written_keys()},
+                                        {"existing", report.existing},
+                                        {"expired", report.expired},
+                                        {"differing", report.differing},
+                                        {"saved_files", files},
+                                        {"volumes", report.volumes.size()},
+                                        {"seconds", restorer.seconds()}};
+    Print(out.dump() + "\n");
+  } else if (!flags.quiet) {
+    Print(absl::StrFormat(
+        "restored backup %d of %s: %d keys in %.2f s, and %d had expired\n",
+        number, time, restorer.written_keys(), restorer.seconds(),
+        report.expired));
+    if (report.existing != 0) {
+      Print(absl::StrCat(report.existing, " more keys exist and stay\n"));
+    }
+    for (const std::string& name : report.volumes) {
+      Print(absl::StrCat("restored volume ", name, "\n"));
+    }
+  }
+  FlushOutput().IgnoreError();  // Program reports it
+}
+
+absl::Status PartialRestoreError(const RestoreFlags& flags,
+                                 const BackupHistory& history,
                                  const BackupFolder& folder) {
   const auto restored = history.Find(FingerprintOf(folder.backups().back()));
   const auto complete = history.LastCompleteBefore(restored.value_or(0));
@@ -180,8 +170,37 @@ absl::Status PartialRestoreError(const BackupHistory& history,
       " is partial, and all that it has was restored; ",
       complete ? absl::StrCat("for the last complete one before it, run `",
                               RestoreCommand(history, *complete),
-                              "` on an empty cluster")
+                              flags.prefix ? "` with the same --prefix"
+                                           : "` on an empty cluster")
                : "whale backup --list shows which backups are not partial"));
+}
+
+// Only a restore that has finished prints its summary, also if it then fails.
+absl::Status Conclude(const RestoreFlags& flags, const BackupHistory& history,
+                      const BackupFolder& folder, const Restorer& restorer) {
+  const RestoreReport& report = restorer.report();
+  WarnOfGaps(folder.backups().back());
+  if (flags.prefix &&
+      restorer.written_keys() + report.existing + report.expired == 0) {
+    return absl::NotFoundError(absl::StrCat(
+        "nothing was restored: backup ", folder.backups().size(),
+        " has no key with this prefix in database ", flags.database,
+        "; if the keys were deleted before it, choose an earlier one with "
+        "--backup"));
+  }
+  PrintRestored(flags, folder, restorer);
+  if (flags.prefix && restorer.written_keys() != 0) {
+    PrintNote(
+        "whale: warning: keys with this prefix that were deleted on purpose "
+        "since the backup have returned, too");
+  }
+  if (IsPartial(folder.backups().back())) {
+    return PartialRestoreError(flags, history, folder);
+  }
+  if (report.saved_files.empty()) return absl::OkStatus();
+  return absl::AlreadyExistsError(
+      "the restore has finished with conflicts, so do not repeat it; take what "
+      "you need from the saved files");
 }
 
 absl::Status Restore(const RestoreFlags& flags) {
@@ -192,72 +211,65 @@ absl::Status Restore(const RestoreFlags& flags) {
   if (!flags.quiet && folder.path() != flags.folder) {
     PrintNote("restoring from " + folder.path());
   }
-  const size_t number = folder.backups().size();
+  const Manifest& source = folder.backups().back();
   WHALE_ASSIGN_OR_RETURN(const auto client, ConnectTo(flags.cluster));
-  WHALE_ASSIGN_OR_RETURN(const ClientOptions options,
-                         ClientOptionsOf(flags.cluster));
-  if (!flags.overwrite) {
-    WHALE_RETURN_IF_ERROR(WithWaysToRestore(CheckIsEmpty(client.get(), options),
-                                            flags, history, client.get()));
+  if (!flags.overwrite && !flags.prefix) {
+    WHALE_RETURN_IF_ERROR(
+        CheckIsEmptyOrUnfinished(flags, history, source, client.get()));
   }
   WHALE_RETURN_IF_ERROR(
-      CheckVersionsGrow(flags, history, folder.backups().back(), client.get()));
+      CheckVersionsGrow(flags, history, source, client.get()));
   // Nothing is written if a file is damaged.
   const bool is_quiet = flags.quiet || !NotesAreOnTerminal();
   Progress checks("verify", is_quiet);
-  WHALE_RETURN_IF_ERROR(CheckBackup(folder, number, &checks).status());
-  Restorer restorer(client.get(), flags.cluster, is_quiet);
-  WHALE_ASSIGN_OR_RETURN(
-      const RestoreReceipt receipt,
-      AnnounceRestore(flags.cluster, folder.backups().back(), client.get()));
-  absl::Status status = restorer.Restore(folder, number);
-  const std::vector<VolumeBackup>& volumes = folder.backups().back().volumes;
-  const auto replaces =
-      flags.overwrite ? volume::Replaces::kAny : volume::Replaces::kNothing;
-  for (size_t i = 0; i < volumes.size() && status.ok(); ++i) {
-    status = RestoreVolume(options, folder, volumes[i], replaces, flags.quiet);
-  }
-  if (!status.ok()) {
-    return absl::Status(status.code(),
-                        absl::StrCat(status.message(), " (", restorer.keys(),
-                                     " keys were written; run it again with ",
-                                     kOverwriteAdvice, ")"));
-  }
-  FinishReceipt(receipt, client.get());
-  WarnOfGaps(folder.backups().back());
-  if (flags.json) {
-    const nlohmann::ordered_json out = {
-        {"backup", number},          {"time", folder.backups().back().time},
-        {"keys", restorer.keys()},   {"expired", restorer.expired()},
-        {"volumes", volumes.size()}, {"seconds", restorer.seconds()}};
-    Print(out.dump() + "\n");
-  } else if (!flags.quiet) {
-    Print(absl::StrFormat(
-        "restored backup %d of %s: %d keys in %.2f s, and %d had expired\n",
-        number, folder.backups().back().time, restorer.keys(),
-        restorer.seconds(), restorer.expired()));
-    for (const VolumeBackup& volume : volumes) {
-      Print(absl::StrCat("restored volume ", volume.name, "\n"));
-    }
-  }
-  if (!IsPartial(folder.backups().back())) return absl::OkStatus();
-  FlushOutput().IgnoreError();  // Program reports it
-  return PartialRestoreError(history, folder);
+  WHALE_RETURN_IF_ERROR(
+      CheckBackup(folder, folder.backups().size(), &checks).status());
+  Restorer restorer(flags, folder, client.get(), is_quiet);
+  const absl::Status status =
+      flags.prefix ? restorer.RestoreKeys()
+                   : RestoreAll(flags, source, client.get(), &restorer);
+  if (status.ok()) return Conclude(flags, history, folder, restorer);
+  return {status.code(),
+          absl::StrCat(status.message(), " (", restorer.written_keys(),
+                       " keys were written; run the same command again)")};
 }
 
-int RunRestore(const RestoreFlags& flags) {
+// A variable or file that is meant for `whale list` must not change what is
+// restored, so only the command line chooses a part.
+absl::Status CheckPart(const RestoreFlags& flags, const Options& options) {
+  const bool has_database = options.HasArgument("--database");
+  if (flags.prefix && (flags.lost || !options.HasArgument("--prefix"))) {
+    return absl::InvalidArgumentError(
+        "nothing was restored: --prefix counts only on the command line, and "
+        "not with --lost; give it there, or remove its setting");
+  }
+  if (flags.prefix == "" && !has_database) {
+    return absl::InvalidArgumentError(
+        "--prefix is empty; give at least one byte, or also give --database "
+        "for all keys of that database");
+  }
+  if (!flags.prefix && (flags.database != 0 || has_database)) {
+    return absl::InvalidArgumentError(
+        "nothing was restored: --database and its setting need --prefix, which "
+        "may be empty; to restore all databases, leave out --database, and set "
+        "WHALE_DATABASE=0");
+  }
+  return absl::OkStatus();
+}
+
+absl::Status RunRestore(const RestoreFlags& flags, const Options& options) {
   if (flags.lost && flags.overwrite) {
-    return PrintError(absl::InvalidArgumentError(
+    return absl::InvalidArgumentError(
         "--lost keeps all keys that exist, and --overwrite undoes later "
-        "writes; give one of them"));
+        "writes; give one of them");
   }
   if (flags.dry_run && !flags.lost) {
-    return PrintError(
-        absl::InvalidArgumentError("--dry-run needs --lost; to check a backup, "
-                                   "run whale backup --verify"));
+    return absl::InvalidArgumentError(
+        "--dry-run needs --lost; to check a backup, run whale backup --verify");
   }
-  const absl::Status status = flags.lost ? RestoreLost(flags) : Restore(flags);
-  return status.ok() ? kExitOk : PrintError(status);
+  WHALE_RETURN_IF_ERROR(CheckIsNoStream(flags.folder));
+  WHALE_RETURN_IF_ERROR(CheckPart(flags, options));
+  return flags.lost ? RestoreLost(flags) : Restore(flags);
 }
 
 }  // namespace
@@ -269,7 +281,15 @@ void RegisterRestore(Program& program) {
       "The keys get new versions. Another cluster than the backup's must have "
       "been formed with the --first-version that whale backup --list "
       "prints.\nKeys with a TTL expire at their original "
-      "time. Volumes are restored after the keys.\n\nIf the newest backup "
+      "time. Volumes are restored after the keys.\n\nThe cluster must be "
+      "empty, or have an unfinished restore of this backup. Without "
+      "--overwrite, keys and volumes that exist stay. If they differ from "
+      "those of the backup, the backup's are saved as DIR/unrestored-*, and "
+      "the exit code is 2.\n\n"
+      "--prefix restores only the absent keys of a part, into a cluster that "
+      "may have keys. Keys that were deleted on purpose since the backup "
+      "return too. It restores no volume, and closes no break.\n\nIf the "
+      "newest backup "
       "follows an open break, such as a new cluster or lost data, it restores "
       "nothing without --backup, and prints the command for each side.\n\n"
       "After whale admin declare-lost has emptied shards, use --lost. Keys "
@@ -285,6 +305,17 @@ void RegisterRestore(Program& program) {
                            "number of the backup, as whale backup --list shows "
                            "it, in the newest series of DIR; 0: the newest, or "
                            "with --lost the last one before each loss");
+  command.options.Add(
+      "prefix", "TEXT", "",
+      "only the keys that begin with this; only on the command line",
+      [flags](std::string_view text) {
+        flags->prefix = text;
+        return absl::OkStatus();
+      });
+  command.options.AddCount(
+      "database", &flags->database,
+      "with --prefix: database of the gateway; 0 has the keys of the SDKs", 0,
+      gateway::kDatabaseCount - 1);
   command.options.AddFlag("lost", &flags->lost,
                           "write only absent keys of the shards that were "
                           "declared lost, and volumes that do not open");
@@ -308,7 +339,10 @@ void RegisterRestore(Program& program) {
       "DIR", &flags->folder,
       "directory of the backups, or one that whale backup --list shows. Of its "
       "subdirectories, the newest is used; DIR/. ignores them");
-  command.run = [flags] { return RunRestore(*flags); };
+  command.run = [flags, &command] {
+    const absl::Status status = RunRestore(*flags, command.options);
+    return status.ok() ? kExitOk : PrintError(status);
+  };
 }
 
 }  // namespace whale::tools
