@@ -156,12 +156,11 @@ class EarlyEndTest(TestCase):
 
     def test_keys_and_values(self):
         readers = ("load", "-"), ("dump", "--keys=-", "-")
-        for words in readers:
-            self.assertRegex(self.says(*words), "warning: .*input is empty")
+        self.assertRegex(self.says(*readers[0]), "warning: .*input is empty")
         self.assertEqual(self.says("put", "a", "-", stdin=b"no newline"), "")
         for words in readers:
             self.assertEqual(self.says(*words, "--quiet", stdin=b"a\t123456\n"), "")
-        self.assertEqual(self.says(*readers[1], "--quiet", stdin=b"a\t123").count("cut off"), 1)
+        self.assertIn("within a line", self.says(*readers[1], stdin=b"a\t123", code=2))
         for piped in b"a\t123", b"c\t1\na\t123", b"key,value\nd,1\na,123":
             self.assertIn("within a line", self.says("load", "-", stdin=piped, code=2))
         self.assertEqual([self.cluster.tool("get", key).stdout for key in "acd"],

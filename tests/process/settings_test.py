@@ -153,8 +153,7 @@ class CommandsTest(TestCase):
         saved, said = whale("dump", "--keys", "-", "-", stdin=keys.encode(), **settings)
         self.assertRegex(saved, r"^[^\n]*user:1\twanted\n$")
         self.assertNotIn("warning", said)
-        _, said = whale("dump", "-", **settings)
-        self.assertRegex(said, r"(?s)--database \(WHALE_DATABASE\) is ignored.*dumped 2 records")
+        self.assertIn("give --database 1", whale("dump", "-", **settings, code=2)[1])
 
     def test_database_of_listed_keys_changes_no_key_of_database_zero(self):
         cluster = self.serving_cluster()

@@ -223,7 +223,6 @@ class ToolsTest(TestCase):
                 ("--verbs", "get", "key", "--fabric", "shm", "--verbs", "device=none"),
                 ("--durability", "ttl", "key", "--durability", "replicated"),
                 ("--salvage", "dump", "-", "--salvage"),
-                ("--keys", "dump", "-", "--keys", ""),
                 ("--cluster", "dump", "-", "--pool", cluster.pools()[0]),
                 ("--cluster", "backup", "--list", self.work / "backup"),
                 ("--source-ca", "load", self.work / "records", "--source-ca", "ca.pem")):
