@@ -65,6 +65,8 @@ class DataCommandsTest(TestCase):
         self.tool("volume", "delete", "taken")
         self.import_volume("taken", b"3")
         self.assertIn("the cluster has", self.refusal("restore", self.backups))
+        mark_restore_unfinished(self.cluster, overwrites=True)
+        self.assertIn("the cluster has", self.refusal("restore", self.backups))
         mark_restore_unfinished(self.cluster)
         self.assertIn("the cluster has", self.refusal("restore", self.backups, "--backup", 1))
 

@@ -375,8 +375,9 @@ class SamplesTest(unittest.TestCase):
 
     def lose_a_disk(self, name):
         cluster = self.unpack(name)
-        lagging = self.dump_pools([cluster.pools()[1]])
-        self.assertIn(b"at least 2 of its servers", lagging.stderr)
+        pool = cluster.pools()[1]
+        self.assertIn(b"at least 2 of its servers", self.dump_pools([pool], code=2).stderr)
+        lagging = run(WHALE, "dump", "--salvage", "--format", "json", "-", f"--pool={pool}")
         self.assertNotIn(b"key179", records(lagging.stdout))
         cluster.wipe(1)
         cluster.start()

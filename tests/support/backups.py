@@ -22,7 +22,8 @@ def store_manifest(manifest_path, manifest):
     manifest_path.write_text(json.dumps(manifest))
 
 
-def mark_restore_unfinished(cluster: Cluster) -> None:
+def mark_restore_unfinished(cluster: Cluster, overwrites: bool = False) -> None:
     """Gives the cluster the receipt that a restore leaves if it is killed."""
     receipt = json.loads(cluster.tool("get", RECEIPT_KEY).stdout)
-    cluster.tool("put", RECEIPT_KEY, json.dumps(receipt | {"finished": False}))
+    cluster.tool("put", RECEIPT_KEY,
+                 json.dumps(receipt | {"finished": False, "overwrites": overwrites}))

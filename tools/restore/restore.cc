@@ -66,7 +66,7 @@ absl::Status CheckIsEmptyOrUnfinished(const RestoreFlags& flags,
   WHALE_ASSIGN_OR_RETURN(const ClusterFacts facts,
                          LookAtCluster(flags.cluster, client));
   const std::optional<RestoreReceipt>& last = facts.receipt;
-  if (last && last->began_us != 0 && !last->is_finished &&
+  if (last && last->began_us != 0 && !last->is_finished && !last->overwrites &&
       last->source == BeginReceipt(source, facts, 0).source) {
     return absl::OkStatus();
   }
@@ -120,6 +120,7 @@ absl::Status RestoreAll(const RestoreFlags& flags, const Manifest& source,
   // It tells backups that the cluster is half filled.
   RestoreReceipt receipt =
       BeginReceipt(source, target, absl::ToUnixMicros(absl::Now()));
+  receipt.overwrites = flags.overwrite;
   WHALE_RETURN_IF_ERROR(WriteReceipt(receipt, client));
   WHALE_RETURN_IF_ERROR(restorer->RestoreKeys());
   WHALE_RETURN_IF_ERROR(restorer->RestoreVolumes(options));
@@ -189,11 +190,6 @@ absl::Status Conclude(const RestoreFlags& flags, const BackupHistory& history,
         "--backup"));
   }
   PrintRestored(flags, folder, restorer);
-  if (flags.prefix && restorer.written_keys() != 0) {
-    PrintNote(
-        "whale: warning: keys with this prefix that were deleted on purpose "
-        "since the backup have returned, too");
-  }
   if (IsPartial(folder.backups().back())) {
     return PartialRestoreError(flags, history, folder);
   }
@@ -228,10 +224,20 @@ absl::Status Restore(const RestoreFlags& flags) {
   const absl::Status status =
       flags.prefix ? restorer.RestoreKeys()
                    : RestoreAll(flags, source, client.get(), &restorer);
+  if (flags.prefix && restorer.written_keys() != 0) {
+    PrintNote(
+        "whale: warning: keys with this prefix that were deleted on purpose "
+        "since the backup have returned, too");
+  }
   if (status.ok()) return Conclude(flags, history, folder, restorer);
   return {status.code(),
-          absl::StrCat(status.message(), " (", restorer.written_keys(),
-                       " keys were written; run the same command again)")};
+          absl::StrCat(
+              status.message(), " (", restorer.written_keys(),
+              " keys were written; ",
+              absl::IsDataLoss(status)
+                  ? "if a key or volume has lost its data, delete it, and then "
+                  : "",
+              "run the same command again)")};
 }
 
 // A variable or file that is meant for `whale list` must not change what is

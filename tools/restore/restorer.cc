@@ -142,7 +142,8 @@ absl::Status Restorer::RestoreVolumes(const ClientOptions& options) {
       report_.volumes.push_back(volume.name);
       continue;
     }
-    // Only a restore keeps an id, so an interrupted run has written this one.
+    // The cluster had no volume when the restore began, and only a restore
+    // keeps an id. So an interrupted run has written this one.
     WHALE_ASSIGN_OR_RETURN(const VolumeInfo found,
                            Volume::Describe(options, volume.name));
     if (found.id == volume.id) continue;

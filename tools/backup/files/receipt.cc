@@ -27,9 +27,10 @@ std::vector<RefillReceipt> RefillsIn(const nlohmann::ordered_json& json) {
 
 std::string ToText(const RestoreReceipt& receipt) {
   nlohmann::ordered_json json = {
-      {"began_us", receipt.began_us},   {"finished", receipt.is_finished},
-      {"source", receipt.source},       {"cluster", receipt.cluster},
-      {"loss_mark", receipt.loss_mark}, {"lost_values", receipt.lost_values}};
+      {"began_us", receipt.began_us},    {"finished", receipt.is_finished},
+      {"source", receipt.source},        {"cluster", receipt.cluster},
+      {"loss_mark", receipt.loss_mark},  {"lost_values", receipt.lost_values},
+      {"overwrites", receipt.overwrites}};
   for (const RefillReceipt& refill : receipt.refills) {
     // An unsaved refill is stored as a special case of a stale one.
     json["refills"].push_back(
@@ -53,6 +54,7 @@ std::optional<RestoreReceipt> ParseReceipt(const std::string& text,
     if (json.at("cluster").get<std::string>() != cluster) return std::nullopt;
     return RestoreReceipt{.began_us = json.at("began_us"),
                           .is_finished = json.at("finished"),
+                          .overwrites = json.value("overwrites", true),
                           .source = json.at("source"),
                           .cluster = cluster,
                           .loss_mark = json.at("loss_mark"),
