@@ -3,10 +3,12 @@
 #include <grpcpp/grpcpp.h>
 
 #include <chrono>
+#include <thread>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "common/check.h"
 #include "proto/etcd.grpc.pb.h"
 
 namespace whale::bench::peers {
@@ -22,8 +24,11 @@ absl::Status FromGrpc(const char* what, const grpc::Status& status) {
 
 class EtcdStore final : public ycsb::Store {
  public:
-  explicit EtcdStore(std::shared_ptr<grpc::Channel> channel)
-      : kv_(etcdserverpb::KV::NewStub(channel)) {}
+  EtcdStore(std::shared_ptr<grpc::Channel> channel, const std::string& prefix)
+      : kv_(etcdserverpb::KV::NewStub(channel)), range_end_(prefix) {
+    WHALE_CHECK(prefix.ends_with('/'));
+    ++range_end_.back();
+  }
   ~EtcdStore() override {
     queue_.Shutdown();
     void* tag;
@@ -51,7 +56,7 @@ class EtcdStore final : public ycsb::Store {
     auto* call = new Range(std::move(done));
     etcdserverpb::RangeRequest request;
     request.set_key(std::string(start));
-    request.set_range_end(std::string(1, '\0'));  // no end
+    request.set_range_end(range_end_);
     request.set_limit(static_cast<int64_t>(count));
     call->reader = kv_->AsyncRange(&call->context, request, &queue_);
     call->reader->Finish(&call->response, &call->status, call);
@@ -59,8 +64,12 @@ class EtcdStore final : public ycsb::Store {
 
   size_t Poll(int64_t wait_ns) override {
     size_t ran = 0;
-    auto until =
-        std::chrono::system_clock::now() + std::chrono::nanoseconds(wait_ns);
+    // gRPC rounds a deadline up to milliseconds. With a rate, the next
+    // operation would then start late, and etcd would be charged for that.
+    const auto wait =
+        std::chrono::nanoseconds(wait_ns) - std::chrono::milliseconds(1);
+    auto until = wait.count() > 0 ? std::chrono::system_clock::now() + wait
+                                  : std::chrono::system_clock::time_point();
     void* tag;
     bool ok;
     while (queue_.AsyncNext(&tag, &ok, until) ==
@@ -70,6 +79,7 @@ class EtcdStore final : public ycsb::Store {
       ++ran;
       until = std::chrono::system_clock::time_point();  // what else is there
     }
+    if (ran == 0) std::this_thread::yield();  // etcd may need this core
     return ran;
   }
 
@@ -129,13 +139,14 @@ class EtcdStore final : public ycsb::Store {
   };
 
   std::unique_ptr<etcdserverpb::KV::Stub> kv_;
+  std::string range_end_;  // the first key after the prefix
   grpc::CompletionQueue queue_;
 };
 
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<ycsb::Store>> OpenEtcdStore(
-    const std::string& address) {
+    const std::string& address, const std::string& prefix) {
   grpc::ChannelArguments arguments;
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   // Else the channels of all threads would share one connection.
@@ -145,7 +156,7 @@ absl::StatusOr<std::unique_ptr<ycsb::Store>> OpenEtcdStore(
   if (!channel->WaitForConnected(std::chrono::system_clock::now() + kTimeout)) {
     return absl::UnavailableError("no etcd at " + address);
   }
-  return std::make_unique<EtcdStore>(std::move(channel));
+  return std::make_unique<EtcdStore>(std::move(channel), prefix);
 }
 
 }  // namespace whale::bench::peers

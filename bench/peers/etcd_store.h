@@ -13,9 +13,10 @@
 
 namespace whale::bench::peers {
 
-// `address`: HOST:PORT of a member. Errors: kUnavailable (nobody there).
+// `address`: HOST:PORT or unix:PATH of a member. Scans return only keys with
+// `prefix`, which ends with a slash. Errors: kUnavailable (nobody there).
 absl::StatusOr<std::unique_ptr<ycsb::Store>> OpenEtcdStore(
-    const std::string& address);
+    const std::string& address, const std::string& prefix);
 
 }  // namespace whale::bench::peers
 

@@ -2,8 +2,8 @@
 // that a comparison differs in the store alone.
 #include <CLI/CLI.hpp>
 #include <cstdio>
-#include <fstream>
 #include <memory>
+#include <nlohmann/json.hpp>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -11,6 +11,8 @@
 #include "bench/peers/redis_store.h"
 #include "bench/ycsb/report.h"
 #include "bench/ycsb/runner.h"
+#include "common/replacement_file.h"
+#include "common/units.h"
 
 namespace whale::bench::peers {
 namespace {
@@ -21,7 +23,9 @@ struct Flags {
   std::string distribution = "uniform";
   std::string phase = "run";
   std::string json_file = "-";
-  int64_t warmup_ms = 0;
+  uint32_t warmup_ms = 0;
+  uint32_t interval_ms = 1000;
+  uint32_t seconds = 0;
   ycsb::RunOptions run;
   RedisOptions redis;
 };
@@ -32,11 +36,40 @@ int Fail(const absl::Status& status) {
   return 2;
 }
 
+std::string PeerAddress(const RedisOptions& options) {
+  return options.socket_path.empty()
+             ? absl::StrCat(options.host, ":", options.port)
+             : "unix:" + options.socket_path;
+}
+
 absl::StatusOr<std::unique_ptr<ycsb::Store>> Open(const Flags& flags) {
   if (flags.store == "etcd") {
-    return OpenEtcdStore(absl::StrCat(flags.redis.host, ":", flags.redis.port));
+    return OpenEtcdStore(PeerAddress(flags.redis), flags.run.keys.Prefix());
   }
   return RedisStore::Open(flags.redis);
+}
+
+absl::Status WriteJson(const Flags& flags, const ycsb::PhaseResult& result) {
+  nlohmann::json settings = {
+      {"store", flags.store},
+      {"client", {{"address", PeerAddress(flags.redis)}}}};
+  if (flags.store != "etcd") {
+    settings["client"].update({{"wait", flags.redis.wait_replicas},
+                               {"gather", flags.redis.gather},
+                               {"index", flags.redis.index}});
+  }
+  const std::string json = ycsb::JsonReport(
+      flags.run, {result},
+      {.settings = settings.dump(-1, ' ', false,
+                                 nlohmann::json::error_handler_t::replace)});
+  if (flags.json_file != "-") {
+    return ReplaceFile(flags.json_file, json, 0666,
+                       DirectorySync::kIfSupported);
+  }
+  if (std::fputs(json.c_str(), stdout) >= 0 && std::fflush(stdout) == 0) {
+    return absl::OkStatus();
+  }
+  return absl::ErrnoToStatus(errno, "printing the results");
 }
 
 int Run(Flags flags) {
@@ -46,7 +79,16 @@ int Run(Flags flags) {
   if (!distribution.ok()) return Fail(distribution.status());
   workload->distribution = *distribution;
   flags.run.workload = *workload;
-  flags.run.warmup_ns = flags.warmup_ms * 1'000'000;
+  if (!ycsb::IsTableName(flags.run.keys.table)) {
+    return Fail(absl::InvalidArgumentError(
+        absl::StrCat("--table: ", ycsb::kTableRule)));
+  }
+  flags.run.warmup_ns = flags.warmup_ms * int64_t{1'000'000};
+  flags.run.interval_ns = flags.interval_ms * int64_t{1'000'000};
+  flags.run.max_time_ns = flags.seconds * int64_t{1'000'000'000};
+  if (flags.seconds > 0) flags.run.operations = ycsb::kNoOperationLimit;
+  flags.redis.is_paced = flags.run.rate > 0;
+  flags.redis.index_key = flags.run.keys.Prefix() + "index";
   flags.redis.value_bytes = flags.run.value_bytes;
   flags.redis.connections = flags.run.pipeline;
 
@@ -56,11 +98,8 @@ int Run(Flags flags) {
       [&](int) { return Open(flags); }, &sequence,
       [](const ycsb::Progress&) { return true; });
   if (!result.ok()) return Fail(result.status());
-  const std::string json = ycsb::JsonReport(flags.run, {*result}, {});
-  if (flags.json_file == "-") {
-    std::printf("%s", json.c_str());
-  } else {
-    std::ofstream(flags.json_file) << json;
+  if (const absl::Status status = WriteJson(flags, *result); !status.ok()) {
+    return Fail(status);
   }
   if (result->not_found() > 0) {
     return Fail(absl::DataLossError(
@@ -75,14 +114,15 @@ int Main(int argc, char** argv) {
   Flags flags;
   flags.run.records = flags.run.operations = 100'000;
   flags.run.value_bytes = 100;
+  flags.run.keys.table = ycsb::kDefaultTable;
+  app.option_defaults()->always_capture_default();
   app.add_option("--store", flags.store)
-      ->check(CLI::IsMember({"redis", "etcd"}));
+      ->check(CLI::IsMember({"valkey", "redis", "etcd"}));
   app.add_option("--host", flags.redis.host)->check(CLI::ValidIPV4);
   app.add_option("--port", flags.redis.port,
-                 "of the Redis primary, or of an etcd member");
-  app.add_option(
-      "--socket", flags.redis.socket_path,
-      "Unix socket of the Redis primary; replaces --host and --port");
+                 "of the Redis primary, or of an etcd member (2379 for etcd)");
+  app.add_option("--socket", flags.redis.socket_path,
+                 "Unix socket of the store; replaces --host and --port");
   app.add_option("--wait", flags.redis.wait_replicas,
                  "replicas that must have a write before it counts");
   app.add_flag("--gather", flags.redis.gather,
@@ -92,8 +132,16 @@ int Main(int argc, char** argv) {
   app.add_option("--phase", flags.phase)->check(CLI::IsMember({"load", "run"}));
   app.add_option("--workload", flags.workload, "as whale bench ycsb's");
   app.add_option("--distribution", flags.distribution);
-  app.add_option("--records", flags.run.records);
-  app.add_option("--operations", flags.run.operations);
+  app.add_option("--table", flags.run.keys.table,
+                 "the records are under the prefix ycsb/TABLE/");
+  app.add_option("--records", flags.run.records)->check(CLI::PositiveNumber);
+  CLI::Option* const operations =
+      app.add_option("--operations", flags.run.operations);
+  app.add_option("--seconds", flags.seconds, "length of the run phase")
+      ->excludes(operations);
+  app.add_option("--rate", flags.run.rate,
+                 "operations per second; 0: as fast as possible")
+      ->check(CLI::NonNegativeNumber);
   app.add_option("--pipeline", flags.run.pipeline,
                  "operations in flight per thread; for Redis without --gather, "
                  "each on a connection of its own")
@@ -101,10 +149,16 @@ int Main(int argc, char** argv) {
   app.add_option("--threads", flags.run.threads, "each has its own connections")
       ->check(CLI::Range(1, 4096));
   app.add_option("--warmup-ms", flags.warmup_ms, "time that is not measured");
+  app.add_option("--interval-ms", flags.interval_ms, "of the time series")
+      ->check(CLI::PositiveNumber);
   app.add_option("--seed", flags.run.seed);
-  app.add_option("--value-bytes", flags.run.value_bytes);
+  app.add_option("--value-bytes", flags.run.value_bytes)
+      ->check(CLI::Range(uint64_t{0}, uint64_t{kMaxValueBytes}));
   app.add_option("--json", flags.json_file, "- prints it");
   CLI11_PARSE(app, argc, argv);
+  if (flags.store == "etcd" && app.count("--port") == 0) {
+    flags.redis.port = 2379;
+  }
   return Run(flags);
 }
 

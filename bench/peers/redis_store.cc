@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -15,6 +16,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
+#include "bench/monotonic.h"
 #include "common/check.h"
 #include "common/status_macros.h"
 
@@ -23,7 +26,6 @@ namespace {
 
 constexpr std::string_view kSetAnswer = "+OK\r\n";
 constexpr size_t kZaddAnswerBytes = 4;  // ":0\r\n" or ":1\r\n"
-constexpr std::string_view kIndexKey = "index";
 constexpr int kTimeoutMs = 10'000;
 
 void AppendBulk(std::string* out, std::string_view text) {
@@ -187,7 +189,7 @@ void RedisStore::Insert(std::string_view key, std::string_view value,
   Connection& c = Claim();
   // Equal scores order the keys by their bytes.
   AppendCommand(&c.out, {"SET", key, value});
-  AppendCommand(&c.out, {"ZADD", kIndexKey, "0", key});
+  AppendCommand(&c.out, {"ZADD", options_.index_key, "0", key});
   c.due.push_back({nullptr, std::move(done), /*is_indexed=*/true});
   Submit(&c, true);
 }
@@ -197,8 +199,9 @@ void RedisStore::Scan(std::string_view start, uint64_t count, ScanDone done) {
     return done(absl::UnimplementedError("scans cannot be gathered"));
   }
   Connection& c = Claim();
-  AppendCommand(&c.out, {"ZRANGEBYLEX", kIndexKey, "[" + std::string(start),
-                         "+", "LIMIT", "0", std::to_string(count)});
+  AppendCommand(
+      &c.out, {"ZRANGEBYLEX", options_.index_key, "[" + std::string(start), "+",
+               "LIMIT", "0", std::to_string(count)});
   c.scan = std::move(done);
   Submit(&c, false);
 }
@@ -236,6 +239,7 @@ void RedisStore::Send(Connection* connection) {
   if (connection->out_writes && options_.wait_replicas > 0) {
     connection->out.append(wait_);
     connection->due.emplace_back();
+    ++open_waits_;
   }
   connection->out_writes = false;
   size_t sent = 0;
@@ -251,11 +255,29 @@ void RedisStore::Send(Connection* connection) {
   connection->out.clear();
 }
 
-size_t RedisStore::Poll(int64_t) {
+size_t RedisStore::Poll(int64_t wait_ns) {
   if (in_flight_ == 0) return 0;
-  if (options_.gather && !connections_[0].out.empty()) Send(&connections_[0]);
+  // With a rate, writes come one by one, and a WAIT for each would block the
+  // connection each time. So they gather until the last WAIT has ended.
+  const bool holds_back = options_.is_paced && open_waits_ > 0;
+  if (options_.gather && !holds_back && !connections_[0].out.empty()) {
+    Send(&connections_[0]);
+  }
   if (!broken_.ok()) return Fail("");
+  if (options_.is_paced) return WaitAtMost(wait_ns);
   return connections_.size() == 1 ? Receive(&connections_[0]) : WaitForAny();
+}
+
+size_t RedisStore::WaitAtMost(int64_t wait_ns) {
+  pollfd any{.fd = epoll_, .events = POLLIN};
+  const timespec wait = absl::ToTimespec(absl::Nanoseconds(wait_ns));
+  if (ppoll(&any, 1, &wait, nullptr) > 0) {
+    silent_since_ns_ = 0;
+    return connections_.size() == 1 ? Receive(&connections_[0]) : WaitForAny();
+  }
+  if (silent_since_ns_ == 0) silent_since_ns_ = MonotonicNs();
+  const int64_t silent_ms = (MonotonicNs() - silent_since_ns_) / 1'000'000;
+  return silent_ms > kTimeoutMs ? Fail("no answer from Redis in time") : 0;
 }
 
 size_t RedisStore::WaitForAny() {
@@ -317,14 +339,20 @@ size_t RedisStore::Finish(Connection* connection, Due due,
         std::string(reply.substr(value_head_.size(), options_.value_bytes)));
     return 1;
   }
-  absl::Status status;
+  uint32_t replicas = 0;
   if (due.write) {
     connection->unreplicated.push_back(std::move(due.write));
     if (options_.wait_replicas > 0) return 0;
-  } else if (reply < wait_answer_) {  // they have equally many digits
-    status =
-        absl::UnavailableError("fewer replicas than asked for have the write");
+  } else {
+    --open_waits_;
+    std::from_chars(reply.data() + 1, reply.data() + reply.size(), replicas);
   }
+  set_copies(1 + replicas);
+  const absl::Status status =
+      replicas >= options_.wait_replicas
+          ? absl::OkStatus()
+          : absl::UnavailableError(
+                "fewer replicas than --wait asks for have the write");
   const size_t writes = connection->unreplicated.size();
   for (WriteDone& done : connection->unreplicated) {
     Release(connection);

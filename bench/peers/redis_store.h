@@ -41,8 +41,10 @@ struct RedisOptions {
   uint32_t connections = 1;    // no fewer than operations in flight, or gather
   bool gather = false;         // no scans then
   bool index = false;          // an insert also adds its key to a sorted set
+  bool is_paced = false;       // the load has a rate; see Poll
   uint32_t wait_replicas = 2;  // 0: SET alone
   uint64_t value_bytes = 100;  // of every value read
+  std::string index_key = "index";
 };
 
 class RedisStore final : public ycsb::Store {
@@ -60,9 +62,9 @@ class RedisStore final : public ycsb::Store {
   void Insert(std::string_view key, std::string_view value,
               WriteDone done) override;
   void Scan(std::string_view start, uint64_t count, ScanDone done) override;
-  // Waits for at least one answer if any is due, whatever `wait_ns`: for closed
-  // loops only. After an answer that is not the expected one, all that is in
-  // flight fails, and all later operations.
+  // Unless `is_paced` is set, it waits for at least one answer if any is due,
+  // whatever `wait_ns` is. After an answer that is not the expected one, all
+  // that is in flight fails, and all later operations.
   size_t Poll(int64_t wait_ns) override;
 
  private:
@@ -88,6 +90,7 @@ class RedisStore final : public ycsb::Store {
   Connection& Claim();
   void Submit(Connection* connection, bool write);
   void Send(Connection* connection);
+  size_t WaitAtMost(int64_t wait_ns);
   size_t WaitForAny();
   size_t Receive(Connection* connection);
   size_t ContinueScan(Connection* connection);
@@ -105,6 +108,8 @@ class RedisStore final : public ycsb::Store {
   std::vector<Connection> connections_;
   std::vector<uint32_t> idle_;
   size_t in_flight_ = 0;
+  size_t open_waits_ = 0;        // WAITs that were sent, and have no reply yet
+  int64_t silent_since_ns_ = 0;  // 0: the last WaitAtMost has got bytes
 };
 
 }  // namespace whale::bench::peers

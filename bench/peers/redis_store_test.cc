@@ -96,6 +96,25 @@ TEST_F(RedisStoreTest, MoreReplicasThanAwaitedMayHaveAWrite) {
   Answer("+OK\r\n:2\r\n");
   EXPECT_EQ(store_->Poll(0), 1u);
   EXPECT_THAT(written_, testing::ElementsAre(absl::OkStatus()));
+  EXPECT_EQ(store_->copies(), 3u);
+}
+
+TEST_F(RedisStoreTest, PacedWritesGatherBehindAWait) {
+  options_.gather = options_.is_paced = true;
+  Open();
+  Write("k");
+  EXPECT_EQ(store_->Poll(0), 0u);  // it does not wait for the reply
+  EXPECT_EQ(Received(), std::string(kSet) + std::string(kWait));
+  for (int i = 0; i < 2; ++i) {
+    Write("k");
+    EXPECT_EQ(store_->Poll(0), 0u);
+  }
+  EXPECT_EQ(Received(), "");
+  Answer("+OK\r\n:2\r\n");
+  EXPECT_EQ(store_->Poll(60'000'000'000), 1u);
+  EXPECT_EQ(store_->Poll(0), 0u);
+  EXPECT_EQ(Received(),
+            std::string(kSet) + std::string(kSet) + std::string(kWait));
 }
 
 TEST_F(RedisStoreTest, AnErrorFailsAllThatIsInFlightAndLater) {

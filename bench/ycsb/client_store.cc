@@ -29,6 +29,7 @@ void ClientStore::Write(std::string_view key, std::string_view value,
   const size_t index = writes_.Add(std::move(done));
   client_->PutAsync(key, value, options_.write,
                     [this, index](const absl::StatusOr<WriteResult>& result) {
+                      if (result.ok()) set_copies(result->copies);
                       writes_.Take(index)(result.status());
                     });
 }
@@ -40,6 +41,7 @@ void ClientStore::Scan(std::string_view start, uint64_t count, ScanDone done) {
 void ClientStore::ScanMore(std::string start, uint64_t count,
                            std::vector<Record> records, ScanDone done) {
   const ScanOptions options{.start = std::move(start),
+                            .prefix = options_.prefix,
                             .limit = count - records.size()};
   client_->ScanAsync(options, [this, count, records = std::move(records),
                                done = std::move(done)](

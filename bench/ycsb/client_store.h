@@ -18,6 +18,7 @@ struct ClientStoreOptions {
   ClientOptions client;
   ReadOptions read;
   WriteOptions write;
+  std::string prefix;  // scans return only keys that have it
 };
 
 class ClientStore final : public Store {

@@ -49,8 +49,11 @@ void ReadRecords(PropertyReader& in, RunOptions* run) {
   }
   run->keys.is_ordered =
       in.Choice("insertorder", {"hashed", "ordered"}) == "ordered";
-  run->keys.min_digits = static_cast<uint32_t>(
-      in.Count("zeropadding", 0, kMaxKeyBytes - 4).value_or(1));
+  run->keys.table = in.Text("table").value_or(kDefaultTable);
+  if (!IsTableName(run->keys.table)) return in.Fail({"table"}, kTableRule);
+  const uint64_t max_digits = kMaxKeyBytes - 4 - run->keys.Prefix().size();
+  run->keys.min_digits =
+      static_cast<uint32_t>(in.Count("zeropadding", 0, max_digits).value_or(1));
 }
 
 void ReadMix(PropertyReader& in, Workload* workload) {
@@ -146,9 +149,7 @@ void ReadFields(PropertyReader& in, RunOptions* run) {
 }
 
 const char* WhyNoEffect(const std::string& name) {
-  if (name == "table" || name == "fieldnameprefix") {
-    return "records have no table, and fields no names";
-  }
+  if (name == "fieldnameprefix") return "fields have no names";
   if (absl::StartsWith(name, "core_workload_insertion_")) {
     return "the client retries until its --timeout, and the load continues "
            "after a failure";

@@ -81,11 +81,25 @@ TEST(PropertiesTest, EscapesAndSeparatorsAreJavas) {
 
 TEST(CoreWorkloadTest, WrongValueNamesItsLine) {
   for (const std::string line :
-       {"recordcount=1,000", "recordcount=1e6", "recordcount=0", "target=-1",
-        "operationcount=", "threadcount=4 # cores", "readproportion=0,5",
-        "readproportion=nan", "hotspotopnfraction=1.5", "insertstart=1000",
-        "insertcount=1001", "minscanlength=1001", "requestdistribution=zipf",
-        "fieldlength=4000000", "readallfields=yes", "table=\\u12",
+       {"recordcount=1,000",
+        "recordcount=1e6",
+        "recordcount=0",
+        "target=-1",
+        "operationcount=",
+        "threadcount=4 # cores",
+        "readproportion=0,5",
+        "readproportion=nan",
+        "hotspotopnfraction=1.5",
+        "insertstart=1000",
+        "insertcount=1001",
+        "minscanlength=1001",
+        "requestdistribution=zipf",
+        "fieldlength=4000000",
+        "readallfields=yes",
+        "table=\\u12",
+        "table=",
+        "table=a/b",
+        "zeropadding=4078",
         "workload=site.ycsb.workloads.TimeSeriesWorkload",
         "readproportion=0\nupdateproportion=0",
         "fieldlengthdistribution=histogram"}) {
@@ -133,9 +147,11 @@ TEST(CoreWorkloadTest, DistributionsChooseAsNamed) {
 
 TEST(CoreWorkloadTest, KeysAreOrderedAndPadded) {
   KeyNames names(Read("insertorder=ordered\nzeropadding=5")->run.keys);
-  EXPECT_EQ(names.Of(42), "user00042");
-  EXPECT_EQ(names.Of(1234567), "user1234567");
-  EXPECT_EQ(KeyNames(Read("")->run.keys).Of(42), KeyName(42));
+  EXPECT_EQ(names.Of(1234567), "ycsb/usertable/user1234567");
+  EXPECT_EQ(names.Of(42), "ycsb/usertable/user00042");
+  EXPECT_EQ(KeyNames(Read("table=t")->run.keys).Of(42),
+            "ycsb/t/" + KeyName(42));
+  EXPECT_EQ(KeyNames(KeyFormat()).Of(42), KeyName(42));
 }
 
 TEST(CoreWorkloadTest, ValuesOfAnyLengthCheckThemselves) {

@@ -56,13 +56,29 @@ std::string_view KeyName(uint64_t number, KeyBuffer* buffer) {
   return KeyWithDigits(FnvHash64(number), buffer);
 }
 
+bool IsTableName(std::string_view name) {
+  return !name.empty() && name.size() <= 200 && !name.contains('/');
+}
+
+std::string KeyFormat::Prefix() const {
+  return table.empty() ? "" : "ycsb/" + table + "/";
+}
+
+KeyNames::KeyNames(const KeyFormat& format)
+    : format_(format),
+      key_(format.Prefix().append(kKeyPrefix)),
+      head_bytes_(key_.size()) {}
+
 std::string_view KeyNames::Of(uint64_t number) {
-  const std::string_view key =
-      KeyWithDigits(format_.is_ordered ? number : FnvHash64(number), &buffer_);
-  const size_t digits = key.size() - kKeyPrefix.size();
-  if (digits >= format_.min_digits) return key;
-  return padded_.assign(key).insert(kKeyPrefix.size(),
-                                    format_.min_digits - digits, '0');
+  KeyBuffer buffer;
+  const std::string_view digits =
+      KeyWithDigits(format_.is_ordered ? number : FnvHash64(number), &buffer)
+          .substr(kKeyPrefix.size());
+  key_.resize(head_bytes_);
+  if (digits.size() < format_.min_digits) {
+    key_.append(format_.min_digits - digits.size(), '0');
+  }
+  return key_.append(digits);
 }
 
 std::string KeyName(uint64_t number) {

@@ -33,23 +33,34 @@ std::string KeyName(uint64_t number);
 using KeyBuffer = std::array<char, 24>;
 std::string_view KeyName(uint64_t number, KeyBuffer* buffer);
 
-// YCSB's insertorder and zeropadding.
+inline constexpr char kDefaultTable[] = "usertable";
+inline constexpr char kTableRule[] =
+    "a table's name has 1 to 200 bytes, and no slash";
+// With a slash, the prefix of one table would cover the records of another.
+bool IsTableName(std::string_view name);
+
+// YCSB's insertorder, zeropadding and table.
 struct KeyFormat {
+  // "ycsb/TABLE/", which keeps the records apart from the keys of programs.
+  // Empty without a table.
+  std::string Prefix() const;
+
   bool is_ordered = false;  // the number itself, not its hash
   uint32_t min_digits = 1;
+  std::string table = {};
 };
 
 // KeyName for any format.
 class KeyNames {
  public:
-  explicit KeyNames(const KeyFormat& format) : format_(format) {}
+  explicit KeyNames(const KeyFormat& format);
   // Valid until the next call.
   std::string_view Of(uint64_t number);
 
  private:
   KeyFormat format_;
-  KeyBuffer buffer_ = {};
-  std::string padded_;
+  std::string key_;
+  size_t head_bytes_;  // of `key_`, before the digits
 };
 
 // Values 0 .. items - 1, the smaller the likelier.

@@ -145,7 +145,8 @@ Json SeriesJson(const PhaseResult& result, const TrafficByKind& totals,
 // The settings of the workload that are in effect only with certain others.
 Json ShapeJson(const RunOptions& options) {
   const Workload& workload = options.workload;
-  Json json = {{"insertorder", options.keys.is_ordered ? "ordered" : "hashed"},
+  Json json = {{"table", options.keys.table},
+               {"insertorder", options.keys.is_ordered ? "ordered" : "hashed"},
                {"zeropadding", options.keys.min_digits},
                {"insertstart", options.range.first},
                {"insertcount", options.range.CountAmong(options.records)},
@@ -197,6 +198,14 @@ Json PhaseJson(const PhaseResult& result, int64_t interval_ns) {
     one["written_bytes"] =
         total == totals.end() ? 0 : total->second.written_bytes;
     json["kinds"][std::string(OperationName(kind))] = std::move(one);
+  }
+  json["copies"] = Json::object();
+  for (const auto& [number, writes] : result.copies) {
+    json["copies"][std::to_string(number)] = writes;
+  }
+  if (result.primaries) {
+    json["primaries"] = {{"written_bytes", result.primaries->written_bytes},
+                         {"sent_bytes", result.primaries->sent_bytes}};
   }
   json["errors"] = result.errors;
   json["series"] = SeriesJson(result, totals, interval_ns);

@@ -53,6 +53,7 @@ PhaseResult ResultFrom(const TextJson& json) {
   json.at("start_unix_ms").get_to(result.start_unix_ms);
   json.at("gave_up").get_to(result.gave_up);
   json.at("errors").get_to(result.errors);
+  json.at("copies").get_to(result.copies);
   for (int i = 0; i < kOperationKinds; ++i) {
     result.kinds[i] = StatsFrom(json.at("kinds").at(i));
   }
@@ -78,6 +79,7 @@ std::string ResultToText(const PhaseResult& result) {
                    {"start_unix_ms", result.start_unix_ms},
                    {"gave_up", result.gave_up},
                    {"errors", result.errors},
+                   {"copies", result.copies},
                    {"kinds", TextJson::array()},
                    {"series", TextJson::array()}};
   for (const OperationStats& stats : result.kinds) {

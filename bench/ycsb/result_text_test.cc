@@ -21,6 +21,7 @@ TEST(ResultText, ComesBackAsItWas) {
   }
   reads.missed_latency_ns[Miss::kFailed].Record(55);
   result.failed = 2;
+  result.copies = {{2, 5}, {3, 1}};
   result.start_unix_ms = 9;
   Traffic& scans = result.series[1][OperationKind::kScan];
   scans = {.failed = 2, .read_bytes = 30, .written_bytes = 40};
@@ -52,6 +53,7 @@ TEST(ResultText, ComesBackAsItWas) {
   EXPECT_EQ(traffic.read_bytes, 30u);
   EXPECT_EQ(traffic.written_bytes, 40u);
   EXPECT_EQ(back->failed, 2u);
+  EXPECT_EQ(back->copies, result.copies);
   EXPECT_EQ(back->start_unix_ms, 9);
 }
 

@@ -91,6 +91,12 @@ struct Traffic {
   void Merge(const Traffic& other);
 };
 
+// As the servers have counted it, for all shards together.
+struct PrimaryTraffic {
+  uint64_t written_bytes = 0;  // the values that clients have written
+  uint64_t sent_bytes = 0;     // the records and metadata sent to backups
+};
+
 struct PhaseResult {
   Phase phase = Phase::kRun;
   int64_t elapsed_ns = 0;
@@ -101,6 +107,9 @@ struct PhaseResult {
   // Failures by status code and what the first of each said.
   std::map<std::string, std::string> errors;
   bool gave_up = false;
+  // The number of writes, by the copies that they had at their replies.
+  std::map<uint32_t, uint64_t> copies;
+  std::optional<PrimaryTraffic> primaries;  // RunPhase does not measure it
   // All operations, by the number of the interval in which they ended. An
   // interval without operations has no entry: entries are large, and making
   // many of them would slow the run down.

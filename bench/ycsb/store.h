@@ -55,6 +55,16 @@ class Store {
   // Runs the callbacks of what has finished; may give the processor away for
   // up to `wait_ns` when nothing has. Returns how many ran.
   virtual size_t Poll(int64_t wait_ns) = 0;
+
+  // In the callback of a write that has succeeded: how many replicas had the
+  // value, according to the reply. 0: this store does not tell.
+  uint32_t copies() const { return copies_; }
+
+ protected:
+  void set_copies(uint32_t copies) { copies_ = copies; }
+
+ private:
+  uint32_t copies_ = 0;
 };
 
 // Opens the store of one thread; called from that thread.

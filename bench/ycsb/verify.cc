@@ -179,4 +179,25 @@ absl::StatusOr<uint64_t> CompareReads(const ClientOptions& options,
   return comparison.reads();
 }
 
+absl::Status CheckRecordsHavePrefix(const ClientOptions& options,
+                                    const RunOptions& run) {
+  if (run.records == 0) return absl::OkStatus();
+  const auto client = Client::Connect(options);
+  if (!client.ok()) return absl::OkStatus();
+  const std::string prefix = run.keys.Prefix();
+  const std::string key(KeyNames(run.keys).Of(run.range.first));
+  const std::string old_key = key.substr(prefix.size());
+  if (!absl::IsNotFound((*client)->Get(key).status())) return absl::OkStatus();
+  const auto old = (*client)->Get(old_key);
+  if (!old.ok() || !Values(run.value_bytes, run.fields)
+                        .Matches(run.range.first, old->value)) {
+    return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(absl::StrCat(
+      "release 0.21.0 or an earlier one has loaded the records, such as ",
+      old_key, ", but they now belong under ", prefix,
+      "; load them again with --phase load. To delete the old records, see "
+      "docs/ycsb.md, \"Keys\""));
+}
+
 }  // namespace whale::bench::ycsb

@@ -35,6 +35,12 @@ absl::StatusOr<uint64_t> CompareReads(const ClientOptions& options,
                                       const RunOptions& run, uint64_t stored,
                                       uint64_t samples, bool may_be_absent);
 
+// Before a run without a load. Errors: kFailedPrecondition if the first record
+// exists only without its table's prefix, as releases up to 0.21.0 loaded it.
+// If the cluster does not reply, the run itself reports that.
+absl::Status CheckRecordsHavePrefix(const ClientOptions& options,
+                                    const RunOptions& run);
+
 }  // namespace whale::bench::ycsb
 
 #endif  // WHALE_BENCH_YCSB_VERIFY_H_

@@ -114,7 +114,8 @@ void Worker::Wait() {
     const int64_t left_ns = DueNs() - MonotonicNs() - kOversleepNs;
     wait_ns = std::clamp<int64_t>(left_ns, 0, kLongestWaitNs);
     if (free_.size() == slots_.size() && wait_ns > 0) {
-      SleepUntil(MonotonicNs() + wait_ns);
+      // A store that is idle may wait, too, and the operation would start late.
+      SleepUntil(MonotonicNs() + std::exchange(wait_ns, 0));
     }
   }
   store_->Poll(wait_ns);
@@ -240,6 +241,7 @@ void Worker::OnWritten(uint32_t slot, const absl::Status& status) {
     Count(&s, OperationKind::kUpdate, status, s.half_ns);
   }
   Count(&s, s.kind, status, s.start_ns);
+  if (status.ok() && store_->copies() > 0) ++result_.copies[store_->copies()];
   // A failed insert must not hide the later ones from readers.
   if (phase_ == Phase::kRun && s.kind == OperationKind::kInsert) {
     sequence_->Stored(s.record);

@@ -86,6 +86,7 @@ class RecordingStore final : public Store {
 YcsbLoad::YcsbLoad(const Cluster* cluster) : cluster_(cluster) {
   options_.workload = *bench::ycsb::WorkloadByName("a");
   options_.records = kRecords;
+  options_.keys.table = bench::ycsb::kDefaultTable;
   options_.operations = UINT64_MAX;
   options_.threads = 2;
   options_.pipeline = 16;
@@ -133,8 +134,9 @@ void YcsbLoad::Check() const {
   const std::unique_ptr<Client> client = cluster_->Connect();
   ASSERT_NE(client, nullptr);
   std::vector<std::string> keys;
+  bench::ycsb::KeyNames names(options_.keys);
   for (uint64_t i = 0; i < kRecords; ++i) {
-    keys.push_back(bench::ycsb::KeyName(i));
+    keys.emplace_back(names.Of(i));
   }
   const std::string last = HistoryPath(histories_);
   {

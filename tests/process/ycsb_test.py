@@ -9,7 +9,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.cluster import (ROOT, SERVERS, Cluster, growing_timeouts,  # noqa: E402
-                             reserve_ports, run)
+                             reserve_ports, run, wait_for)
 from support.pools import POOL_DIRECTORY  # noqa: E402
 
 WHALE = str(Path(sys.argv.pop(1)).resolve())
@@ -21,7 +21,8 @@ WORKLOAD = ("\ufeff# scans of ordered keys\r\n"
             "recordcount : 300\r\noperationcount 400\r\nthreadcount=2 \r\n"
             "readproportion=1\r\nupdateproportion=0\r\nscanproportion=1\r\n"
             "insertorder=ordered\r\nzeropadding=4\r\nmaxscanlength=20\r\n"
-            "fieldcount=2\r\nfieldlengthdistribution=uniform\r\ntable=users\r\n")
+            "fieldcount=2\r\nfieldlengthdistribution=uniform\r\ntable=users\r\n"
+            "fieldnameprefix=f\r\n")
 
 
 class FlagsTest(unittest.TestCase):
@@ -67,6 +68,43 @@ class YcsbTest(unittest.TestCase):
                      *phase["kinds"]["READ"], *phase["series"][0]}:
             self.assertIn(f"`{name}`", page)
 
+    def test_json_shows_the_optimistic_commit(self):
+        for mirrors, value_bytes, min_copies, sent in ((1, 3000, 3, 2), (0, 65536, 1, 1),
+                                                       (1, 65536, 2, 1), (2, 65536, 3, 2)):
+            self.cluster.tool("admin", "set-policy", "--mirrors", mirrors, "--wait",
+                              "--interval", "50ms", "--by-value-max-bytes", 4096)
+
+            def load():
+                (phase,) = self.report("--phase", "load", "--records", 20, "--processes", 2,
+                                       "--value-bytes", value_bytes, "--durability",
+                                       "committed" if mirrors else "replicated")["phases"]
+                return "primaries" in phase and phase  # a busy server may not reply in time
+            phase = wait_for("the servers' counters", load)
+            self.assertEqual(sum(phase["copies"].values()), 20)
+            self.assertGreaterEqual(int(min(phase["copies"])), min_copies)
+            self.assertEqual(phase["primaries"]["written_bytes"], 20 * value_bytes)
+            self.assertAlmostEqual(phase["primaries"]["sent_bytes"] / (20 * value_bytes), sent,
+                                   delta=0.2)
+
+    def test_records_stay_apart_from_other_keys(self):
+        for key in "user0", "usertable/user0", "zebra":
+            self.cluster.tool("put", key, "mine")
+        flags = "-p", "insertorder=ordered", "--records", 1, "--operations", 20
+        self.ycsb(*flags, "--phase", "run", "--workload", "w")
+        (scans,) = self.report(*flags, "--phase", "run", "--workload", "e",
+                               "-p", "insertproportion=0")["phases"]
+        self.assertEqual(scans["read_bytes"], 20 * 1000)
+        self.assertEqual(self.cluster.tool("get", "user0").stdout.strip(), b"mine")
+        record = self.cluster.tool("get", "ycsb/usertable/user0").stdout[:1000]
+        self.cluster.tool("delete", "--prefix", "ycsb/usertable/")
+        self.assertEqual(len(self.cluster.tool("list").stdout.split()), 3)
+
+        self.cluster.tool("put", "user0", "-", stdin=record)  # as 0.21.0 has loaded it
+        self.assertRegex(self.ycsb(*flags, "--phase", "run", code=2).stderr,
+                         b"0.21.0 .* --phase load")
+        self.ycsb(*flags, "--phase", "load")
+        self.ycsb(*flags, "--phase", "run")
+
     def test_refused_puts_are_no_throughput(self):
         file = self.directory / "full.json"
         self.ycsb("--workload", "w", "--distribution", "uniform", "--value-bytes", 1_000_000,
@@ -104,11 +142,12 @@ class YcsbTest(unittest.TestCase):
         file.write_bytes(WORKLOAD.encode())
         loaded = self.ycsb("-P", file, "-p", "insertstart=100", "-p", "dotransactions=false",
                            "--mirrors", 2)
-        self.assertRegex(loaded.stderr, b"line 15: table .* no effect")
+        self.assertRegex(loaded.stderr, b"line 16: fieldnameprefix .* no effect")
         self.assertIn(b"--mirrors has no effect", loaded.stderr)
         rows = [json.loads(line) for line in
                 self.cluster.tool("scan", "--keys-only", "--json").stdout.splitlines()]
-        self.assertEqual([row["key"] for row in rows], [f"user{i:04}" for i in range(100, 300)])
+        self.assertEqual([row["key"] for row in rows],
+                         [f"ycsb/users/user{i:04}" for i in range(100, 300)])
         self.assertGreater(len({row["value_bytes"] for row in rows}), 50)
 
         report = self.report("-P", file, "-p", "operationcount=9", "--operations", 200,

@@ -16,6 +16,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "bench/ycsb/client_store.h"
+#include "bench/ycsb/primary_meter.h"
 #include "bench/ycsb/report.h"
 #include "bench/ycsb/runner.h"
 #include "bench/ycsb/team.h"
@@ -72,6 +73,8 @@ struct YcsbFlags {
   DevOptions dev_options;
   std::set<std::string> dev_flags;  // the names of those that only it uses
   Options* options = nullptr;
+
+  bool writes_json() const { return json_only || !json_file.empty(); }
 };
 
 bool Interrupted() {
@@ -174,15 +177,14 @@ void WarnOfIgnoredFlags(const YcsbFlags& flags) {
       warn(name, "on scans: primaries serve them");
   }
   if (flags.phase == "load") warn("warmup", "on the load");
-  if (flags.json_file.empty() && !flags.json_only) {
-    warn("interval", "without --json or --json-only");
-  }
+  if (!flags.writes_json()) warn("interval", "without --json or --json-only");
 }
 
 // Bytes that all this writes into the log of each replica.
 uint64_t LogBytes(const RunOptions& run) {
   const Workload& w = run.workload;
-  const uint64_t key_bytes = 4 + std::max<uint64_t>(run.keys.min_digits, 19);
+  const uint64_t key_bytes = run.keys.Prefix().size() + 4 +
+                             std::max<uint64_t>(run.keys.min_digits, 19);
   const auto record_bytes =
       static_cast<double>(logstore::RecordBytes(key_bytes, run.value_bytes));
   double written = static_cast<double>(run.operations) * record_bytes *
@@ -312,6 +314,7 @@ absl::StatusOr<PhaseResult> RunHere(
   WHALE_ASSIGN_OR_RETURN(store.client, ClientOptionsOf(cluster));
   store.read = flags.read;
   store.write = flags.write;
+  store.prefix = run.keys.Prefix();
   return RunPhase(
       phase, run, [&store](int) { return ClientStore::Open(store); }, sequence,
       report, start);
@@ -364,10 +367,17 @@ class Benchmark {
     const auto status = client->GetStatus(flags_.cluster.timeout);
     if (!status.ok()) return WithCure(status.status());
     circumstances_ = CircumstancesOf(flags_, *status);
+    map_ = status->map();
     for (const proto::ShardEntry& shard : status->map().shards()) {
       may_be_absent_ |= shard.policy().evicts();
     }
-    if (flags_.phase != "run") WHALE_RETURN_IF_ERROR(RunOne(Phase::kLoad));
+    if (flags_.phase == "run") {
+      WHALE_ASSIGN_OR_RETURN(const ClientOptions options,
+                             ClientOptionsOf(flags_.cluster));
+      WHALE_RETURN_IF_ERROR(CheckRecordsHavePrefix(options, flags_.run));
+    } else {
+      WHALE_RETURN_IF_ERROR(RunOne(Phase::kLoad));
+    }
     // A load that stored nothing leaves nothing worth measuring.
     const bool loaded = results_.empty() || (!results_.back().gave_up &&
                                              results_.back().failures() <
@@ -417,11 +427,14 @@ class Benchmark {
     };
     const std::string target = absl::StrJoin(flags_.cluster.cluster, ",");
     const uint64_t total = flags_.run.OperationsOf(phase);
+    std::optional<PrimaryMeter> meter;
+    if (flags_.writes_json()) meter.emplace(map_);
     WHALE_ASSIGN_OR_RETURN(PhaseResult result,
                            team_ == nullptr
                                ? RunHere(flags_, flags_.run, phase, target,
                                          &sequence_, report, bench::MonotonicNs)
                                : team_->Run(phase, target, total, report));
+    if (meter) result.primaries = meter->Finish();
     PrintText(TextSummary(result));
     if (phase == Phase::kLoad && result.operations < total && !result.gave_up) {
       may_be_absent_ = true;
@@ -435,7 +448,7 @@ class Benchmark {
   }
 
   absl::Status WriteJson() const {
-    if (flags_.json_file.empty() && !flags_.json_only) return absl::OkStatus();
+    if (!flags_.writes_json()) return absl::OkStatus();
     const std::string text = JsonReport(flags_.run, results_, circumstances_);
     if (flags_.json_only || flags_.json_file == "-") Print(text);
     if (flags_.json_file.empty() || flags_.json_file == "-") {
@@ -466,6 +479,7 @@ class Benchmark {
   Team* const team_;
   InsertSequence sequence_;
   Circumstances circumstances_;
+  proto::ClusterMap map_;  // before the first phase
   std::vector<PhaseResult> results_;
   bool may_be_absent_ = false;  // records: by eviction, or a load that was cut
 };
@@ -578,7 +592,10 @@ void RegisterBenchYcsb(Program& program) {
       "bench ycsb", "Runs a YCSB core workload",
       "Loads the records, runs the operations, prints YCSB's summary. A record "
       "is one key and one\nvalue; an update writes the whole value. A property "
-      "without effect is named in a warning.");
+      "without effect is named in a warning.\nThe records stay under the "
+      "prefix ycsb/usertable/, or ycsb/NAME/ with -p table=NAME.\n"
+      "/usr/share/whale/bench/sweep.sh repeats this command under a rising "
+      "load, and plots the results.");
   command.flag_hints = {
       {"-threads", "write --threads"},
       {"-target", "write --rate"},

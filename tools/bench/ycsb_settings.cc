@@ -53,6 +53,7 @@ std::string YcsbSettingsJson(const ClusterFlags& flags, const ReadOptions& read,
                              const proto::ClusterStatus& status) {
   const absl::StatusOr<ClientOptions> client = ClientOptionsOf(flags);
   const SettingsJson json = {
+      {"store", "whale"},
       {"client",
        {{"durability", write.durability == Durability::kReplicated
                            ? "replicated"

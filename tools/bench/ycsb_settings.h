@@ -11,7 +11,7 @@
 
 namespace whale::tools {
 
-// Returns a JSON object with the members "client" and "cluster".
+// Returns a JSON object with the members "store", "client" and "cluster".
 std::string YcsbSettingsJson(const ClusterFlags& flags, const ReadOptions& read,
                              const WriteOptions& write,
                              const proto::ClusterStatus& status);
