@@ -1,23 +1,17 @@
-#!/usr/bin/env python3
 """Draws with gnuplot, in the one style of all plots. Whale is thick and blue, every other
-system is thin and keeps its color, and no point touches the axes.
-
-As a program, it reads lines of CURVE, X and Y, separated by tabs."""
-import argparse
+system is thin and keeps its color, and no point touches the axes."""
 import math
 import re
 import subprocess
-import sys
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any, Sequence
 
-WHALE_COLOR = "#0047CC"
+WHALE_COLORS = ["#0047CC", "#56B4E9", "#6A3D9A"]  # each for as many curves as there are lines
 # Color and filled point type. The type before that is the same shape, but open.
 OTHERS = [("#D55E00", 5), ("#009E73", 9), ("#CC79A7", 13), ("#777777", 11), ("#E69F00", 15),
           ("#8C564B", 7), ("#222222", 5)]
 SYSTEMS = {"chain": 0, "rowan": 1, "write": 2, "rpc": 3, "craq": 4, "hermes": 5, "batch": 6,
-           "pipeline": 0, "valkey": 0, "etcd": 2, "forwarder": 3}
+           "pipeline": 0, "valkey": 0, "redis": 0, "etcd": 2, "forwarder": 3}
 WHALE_LINES = [("1", 7), ("(9,4)", 13), ("(3,2)", 9), ("(12,3,3,3)", 5)]
 FRAME = "set border 3 lc '#555555'; set tics nomirror out scale 0.5; set grid lt 1 lc '#e6e6e6'"
 MARGIN = 0.05  # of an axis
@@ -56,7 +50,8 @@ def styles(names: Sequence[str], whale: str = "whale") -> dict[str, Style]:
                              dashes=WHALE_LINES[earlier % len(WHALE_LINES)][0])
     for index, name in enumerate(ours):
         dashes, shape = WHALE_LINES[index % len(WHALE_LINES)]
-        chosen[name] = Style(WHALE_COLOR, shape, 2 if index else 3.5, dashes)
+        color = WHALE_COLORS[index // len(WHALE_LINES) % len(WHALE_COLORS)]
+        chosen[name] = Style(color, shape, 2 if index else 3.5, dashes)
     return chosen
 
 
@@ -156,29 +151,3 @@ class Plot:
         return [f"set boxwidth {width}; set xrange [-0.6:{len(groups) - 0.4}]; set grid noxtics",
                 f"set xtics {'rotate by 30 right' * is_crowded} ({labels})",
                 "plot " + ", ".join(plots), *data]
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    for name in ("title", "x_label", "y_label"):
-        parser.add_argument(name)
-    parser.add_argument("--out", type=Path, action="append", required=True, help=".svg or .png")
-    parser.add_argument("--x-scale", default="linear",
-                        choices=["linear", "log", "steps", "bytes", "bars"])
-    parser.add_argument("--y-scale", default="linear", choices=["linear", "log"])
-    parser.add_argument("--whale", default="whale", help="matches the names of Whale's curves")
-    flags = vars(parser.parse_args())
-    curves: Curves = {}
-    for line in sys.stdin:
-        name, x, y = line.rstrip("\n").split("\t")
-        if y:
-            curves.setdefault(name, []).append((x, float(y)))
-    for path in flags.pop("out"):
-        path.write_bytes(Plot(**flags).draw(curves, path.suffix))
-
-
-if __name__ == "__main__":
-    try:
-        main()
-    except (PlotError, OSError, ValueError) as failure:
-        sys.exit(f"plots.py: {failure}")

@@ -35,7 +35,7 @@ mkdir -p "$out"
 "$top/deploy/install_packages.sh" --release
 WHALE_PRESET=shipped "$top/deploy/build.sh" --sdk
 build=$top/build/shipped
-cmake --build "$build" -j "$("$top/deploy/jobs.sh")" --target whale_replication
+cmake --build "$build" -j "$("$top/deploy/jobs.sh")" --target whale_replication whale_bench_peer
 
 work=$(mktemp -d "${TMPDIR:-/tmp}/whale-release.XXXXXX")
 trap 'rm -rf "$work"' EXIT

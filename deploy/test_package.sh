@@ -43,7 +43,7 @@ for file in usr/bin/whale usr/lib/systemd/system/whale-server.service \
     usr/share/java/whale.jar usr/lib/libwhale_jni.so usr/share/whale/ycsb/{WhaleDB.java,add_binding.sh} \
     "usr/share/maven-repo/whale/whale/$release/whale-$release"{.pom,.jar,-sources.jar} \
     usr/share/maven-repo/whale/whale/0.16.0/whale-0.16.0.{pom,jar} \
-    usr/share/doc/whale/{copyright,changelog.gz} usr/share/whale/bench/{here.sh,cluster/here.py} \
+    usr/share/doc/whale/{copyright,changelog.gz} usr/share/whale/bench/{{here,sweep}.sh,cluster/here.py} \
     usr/share/whale/whale.json usr/share/whale/alerts.yaml usr/share/whale/restore_drill.sh; do
   [[ -s $root/$file ]] || fail "$file is not in the package"
 done

@@ -13,6 +13,7 @@ import methods
 import report
 import settings
 import steps
+from markup import plots
 from remote import Failure
 from testbed import Testbed, note
 from verdict import as_json, has_large_values, judge
@@ -126,7 +127,7 @@ def exit_after(program: str, main: Callable[[], int]) -> None:
         sys.exit(main())
     except KeyboardInterrupt:
         sys.exit(EXIT_INTERRUPTED)
-    except (Failure, OSError) as problem:
+    except (Failure, OSError, plots.PlotError) as problem:
         note(f"{program}: {problem}")
         sys.exit(EXIT_NOT_STARTED)
 

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any, Iterable, Mapping, Sequence
 
 sys.path.append(str(Path(__file__).resolve().parents[2]))
-from bench import plots  # noqa: E402
+from bench import plots as plots  # noqa: E402
 
 STYLE = """
 body { font: 15px/1.5 system-ui, sans-serif; color: #1c2330; background: white;
@@ -18,6 +18,7 @@ table { border-collapse: collapse; width: 100%; margin: 1em 0 }
 th, td { padding: .25em .6em; border-bottom: 1px solid #ddd; text-align: left;
          vertical-align: top; white-space: pre-line }
 th { background: #f2f5fa }
+table:has(th:nth-child(12)) { font-size: 13px }
 summary { cursor: pointer; color: #0047cc }
 .number { text-align: right; font-variant-numeric: tabular-nums }
 p.good, p.bad, p.open { margin: .4em 0; padding: .3em .8em; white-space: pre-wrap;
@@ -59,16 +60,20 @@ def folded(title: str, html: str) -> str:
     return f"<details>{tag('summary', title)}{html}</details>"
 
 
+def image(svg: bytes, title: str) -> str:
+    encoded = base64.b64encode(svg).decode()
+    return f'<img alt="{escape(title)}" src="data:image/svg+xml;base64,{encoded}">'
+
+
 def figure(points: Iterable[tuple[str, Any, float]], *labels: str, **scales: str) -> str:
     """A point is its curve's name, X and Y. The rest is for plots.Plot."""
     curves: plots.Curves = {}
     for name, x, y in points:
         curves.setdefault(name, []).append((x, y))
     try:
-        image = base64.b64encode(plots.Plot(*labels, **scales).draw(curves)).decode()
+        return image(plots.Plot(*labels, **scales).draw(curves), labels[0])
     except plots.PlotError as error:
         return tag("p", f"No plot: {error}", "bad")
-    return f'<img alt="{escape(labels[0])}" src="data:image/svg+xml;base64,{image}">'
 
 
 def document(title: str, parts: Iterable[str]) -> str:

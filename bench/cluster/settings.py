@@ -137,7 +137,7 @@ def find_program(flags: argparse.Namespace, name: str) -> str:
     root = Path(__file__).resolve().parents[2]  # the source, or PREFIX/share/whale
     is_source = (root / "CMakeLists.txt").exists()
     directory = flags.bin or (root / "build/release" if is_source else root / "../../bin")
-    for path in (directory / name, directory / BUILT_IN[name] / name):
+    for path in (directory / name, directory / BUILT_IN.get(name, "bench") / name):
         if path.is_file():
             return os.path.abspath(path)
     raise Failure(f"{os.path.abspath(directory)} has no {name}; build it with `cmake --build "

@@ -29,3 +29,4 @@ for fabric in tcp shm; do
   unset WHALE_TLS_CA WHALE_TLS_CERT WHALE_TLS_KEY WHALE_TOKEN_FILE WHALE_TIMEOUT
 done
 whale_replication --help | grep -e --hosts >/dev/null
+whale_bench_peer --help | grep -e --socket >/dev/null
