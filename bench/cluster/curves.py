@@ -101,6 +101,9 @@ def setting_text(name: str, value: Any) -> str:
 def label_of(own: dict[str, Any], groups: Sequence[dict[str, Any]]) -> str:
     """Names the settings in which this group differs from comparable ones."""
     def differs(name: str) -> bool:
+        # Beside Whale, a Valkey that waits for no replica must not pass for a replicated one.
+        if name in ("mirrors", "wait") and any(other["store"] != own["store"] for other in groups):
+            return True
         is_common = all(name in other for other in groups)
         return name != "store" and any(other.get(name) != own[name] for other in groups
                                        if is_common or other["store"] == own["store"])

@@ -79,7 +79,7 @@ def main() -> int:
         help="of whale bench ycsb, whale_bench_peer, whale bench mirror or whale_sim_mirror")
     add("--out", type=Path, default="report", metavar="DIR", help="(default: %(default)s)")
     add("--x", default="", metavar="FIELD", help="such as rate, value_bytes, mirrors or durability")
-    flags = parser.parse_args()
+    flags = parser.parse_intermixed_args()
     check_gnuplot()
     page = Page("Benchmarks")
     add_files(page, flags.files, flags.x)

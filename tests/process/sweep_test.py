@@ -60,8 +60,8 @@ class ReportTest(TestCase):
         for file, data in zip(files, results):
             file.parent.mkdir(exist_ok=True)
             file.write_text(json.dumps(data))
-        return run(ROOT / "bench/report", "--out", self.directory / "out", *flags, *files,
-                   code=code).stderr.decode()
+        return run(ROOT / "bench/report", files[0], "--out", self.directory / "out", *flags,
+                   *files[1:], code=code).stderr.decode()
 
     def read(self, name):
         return (self.directory / "out" / name).read_text()
@@ -93,6 +93,13 @@ class ReportTest(TestCase):
         self.assertIn("committed | 85 | 40 | 2 (66.7%) 3 (33.3%) | 1.5 |", page)
         self.assertIn("replicated | not reached | 40 |", page)
         self.assertEqual(len(re.findall(r"/\d/run.json \|.* UPDATE ", page)), 5)
+
+    def test_stores_in_one_plot_say_how_many_replicas_they_wait_for(self):
+        valkey = result(rate=40, store="valkey", client={"wait": 0})
+        del valkey["cluster"]
+        self.report([result(rate=40), valkey], "--x", "rate")
+        self.assertEqual(self.curves("latency-update-p50.svg"),
+                         {"Whale, 1 mirror": 1, "Valkey, WAIT 0": 1})
 
     def test_a_nested_field_has_its_value_and_an_unknown_one_is_refused(self):
         results = [result(mirrors=1), result(mirrors=2)]
@@ -157,8 +164,8 @@ class SweepTest(TestCase):
                            list(one["phases"][0]["copies"])) for one in self.runs()],
                          [(store, rate, copies) for store, copies in
                           (("whale", ["3"]), ("redis", ["3"]), ("etcd", [])) for rate in (20, 0)])
-        self.assertRegex((self.out / "latency-update-p50.svg").read_text(),
-                         "(?s)>Whale<.*>(Redis|Valkey)<.*>etcd<|>etcd<.*>Whale<")
+        for label in "Whale, 2 mirrors", "(Redis|Valkey), WAIT 2", "etcd":
+            self.assertRegex((self.out / "latency-update-p50.svg").read_text(), f">{label}<")
         self.assertNotRegex((self.out / "report.html").read_text(), 'href=|src="(?!data:)')
         self.assertFalse(list(filter(accepts, range(PORT, PORT + 54))))
 
