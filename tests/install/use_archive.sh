@@ -30,3 +30,4 @@ for fabric in tcp shm; do
 done
 whale_replication --help | grep -e --hosts >/dev/null
 whale_bench_peer --help | grep -e --socket >/dev/null
+ls "/my files"/whale-*/lib/libwhale_no_delay.so >/dev/null

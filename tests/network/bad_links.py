@@ -147,7 +147,7 @@ class NetworkTest(unittest.TestCase):
         cluster.spawn("watch", "watch", "--prefix", "key0")
         wait_for("a change", lambda: len(re.findall("key0", cluster.log("watch"))) > 2)
         cluster.tool("admin", "split", "--shards", 2, "--end-atomicity", "--wait")
-        keys = cluster.tool("scan", "--prefix", "user", "--keys-only").stdout.splitlines()
+        keys = cluster.tool("scan", "--prefix", "ycsb/", "--keys-only").stdout.splitlines()
         self.assertEqual(len(keys), 500)
         image, copy = cluster.directory / "image", cluster.directory / "copy"
         image.write_bytes(random.randbytes(8 * MIB))
