@@ -12,6 +12,11 @@
 // When more keys share all page bits than a page can hold (somebody made them
 // so) the rest goes to an overflow table.
 //
+// A tombstone stays until the cleaner drops it, so a listing may meet far more
+// of them than keys. Once the first page has split, each page implies the
+// lowest hash bit of its entries. A tombstone's entry then has that bit
+// inverted, and a walk passes this *marked* entry without reading the log.
+//
 // Thread-safety: none. Ownership: holds places in the pool, no memory of it.
 #ifndef WHALE_LOGSTORE_INDEX_H_
 #define WHALE_LOGSTORE_INDEX_H_
@@ -48,7 +53,8 @@ class Index {
   bool Apply(uint64_t hash, const RecordHeader* record,
              const RecordHeader** replaced = nullptr);
   // Makes the entry that is `from` point to `to`, whatever the versions; to
-  // nullptr: removes it. Undoes an Apply. False if `from` is no entry.
+  // nullptr: removes it. Undoes an Apply. False if `from` is no entry. With
+  // `to` equal to `from`, it marks a record that has become a tombstone.
   // REQUIRES: `to` has the same key.
   bool Replace(uint64_t hash, const RecordHeader* from, const RecordHeader* to);
 
@@ -96,8 +102,11 @@ class Index {
   // moves it behind them. Tombstones are entries, too. REQUIRES:
   // !cursor->at_end().
   std::vector<Walked> NextPage(Cursor* cursor) const;
-  // The same entries in any order, for callers that need none or drop most.
-  std::vector<Walked> NextPageUnsorted(Cursor* cursor) const;
+  // The same in any order, and without the marked entries. Some tombstones
+  // have no mark, so the caller must still look for them.
+  std::vector<Walked> NextPageUnsorted(Cursor* cursor) const {
+    return WalkPage(cursor, /*skips_marked=*/true);
+  }
   // The order of a walk.
   static bool IsBefore(const Walked& a, const Walked& b) {
     return a.position != b.position ? a.position < b.position
@@ -123,6 +132,7 @@ class Index {
   // Entry: hash bits << 36 | place; 0: free (no record lies at place 0).
   // A line's entries lie at its front.
   using Entry = uint64_t;
+  static constexpr Entry kMarkBit = Entry{1} << kPlaceBits;
   struct alignas(4096) Page {
     Entry lines[kPageLines][kLineEntries];
   };
@@ -155,7 +165,15 @@ class Index {
   Entry EntryOf(uint32_t bits, const RecordHeader* record) const;
   static PageInfo& InfoOf(const Page* page);
 
-  // Bit i: entry i of the line has these hash bits. A free entry's are 0.
+  // Returns the entry without its mark. `info` is that of its page.
+  static Entry Unmarked(Entry entry, const PageInfo& info) {
+    if (info.depth == 0) return entry;
+    return (entry & ~kMarkBit) | (info.low & 1) * kMarkBit;
+  }
+  std::vector<Walked> WalkPage(Cursor* cursor, bool skips_marked) const;
+
+  // Bit i: entry i of the line has these hash bits, except perhaps the lowest.
+  // A free entry's are 0.
   static uint32_t Matching(const Entry* line, uint32_t bits);
   // The entry whose record satisfies `is_it`, or nullptr.
   template <typename Predicate>

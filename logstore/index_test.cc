@@ -295,6 +295,63 @@ TEST(IndexTest, WalkVisitsEveryKeyOnceWhateverTheSize) {
   EXPECT_EQ(order[0], order[1]);
 }
 
+// The records of a walk, each of which must have the position of its key.
+std::set<const RecordHeader*> Walk(const Index& index, bool is_sorted) {
+  std::set<const RecordHeader*> seen;
+  for (Index::Cursor cursor; !cursor.at_end();) {
+    for (const auto& [position, record] :
+         is_sorted ? index.NextPage(&cursor)
+                   : index.NextPageUnsorted(&cursor)) {
+      EXPECT_EQ(position, Index::PositionOfHash(HashKey(KeyOf(*record))));
+      EXPECT_TRUE(seen.insert(record).second);
+    }
+  }
+  return seen;
+}
+
+TEST(IndexTest, UnsortedWalkSkipsTombstonesAndNoKeyWhilePagesSplitAndMerge) {
+  Records records(1 << 20);
+  Index index(records.base());
+  std::map<uint64_t, const RecordHeader*> entries;
+  uint64_t version = 0;
+  const auto write = [&](uint64_t i, RecordType type) {
+    entries[i] = records.Add(Key(i), ++version, type);
+    ASSERT_TRUE(index.Apply(HashKey(Key(i)), entries[i]));
+  };
+  const auto check = [&](bool are_marked) {
+    std::set<const RecordHeader*> all, live;
+    for (const auto& [i, record] : entries) {
+      ASSERT_EQ(index.Find(HashKey(Key(i)), Key(i)), record);
+      all.insert(record);
+      if (!IsTombstone(*record)) live.insert(record);
+    }
+    EXPECT_EQ(Walk(index, /*is_sorted=*/true), all);
+    EXPECT_EQ(Walk(index, /*is_sorted=*/false), are_marked ? live : all);
+  };
+
+  for (uint64_t i = 0; i < 1000; ++i) write(i, RecordType::kPut);
+  for (uint64_t i = 0; i < 1000; i += 2) write(i, RecordType::kDelete);
+  for (uint64_t i = 0; i < 1000; i += 10) write(i, RecordType::kPut);
+  check(/*are_marked=*/true);
+
+  for (uint64_t i = 1000; i < 5000; ++i) {
+    write(i, i % 100 == 0 ? RecordType::kPut : RecordType::kDelete);
+  }
+  const_cast<RecordHeader*>(entries[1])->flags |= kFlagExpired;
+  ASSERT_TRUE(index.Replace(HashKey(Key(1)), entries[1], entries[1]));
+  check(/*are_marked=*/true);
+
+  // One page is left, and then it splits again.
+  for (uint64_t i = 100; i < 5000; ++i) {
+    ASSERT_TRUE(index.Replace(HashKey(Key(i)), entries[i], nullptr));
+    entries.erase(i);
+  }
+  write(3, RecordType::kDelete);
+  check(/*are_marked=*/false);
+  for (uint64_t i = 100; i < 1000; ++i) write(i, RecordType::kPut);
+  check(/*are_marked=*/false);
+}
+
 TEST(IndexTest, WalkGoesOnBehindAnyRecord) {
   Records records(8 << 20);
   Index index(records.base());

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <span>
 #include <vector>
 
 #include "logstore/index.h"
@@ -39,19 +40,43 @@ uint32_t Index::PositionOf(uint32_t bits) {
 }
 
 std::vector<Index::Walked> Index::NextPage(Cursor* cursor) const {
-  std::vector<Walked> found = NextPageUnsorted(cursor);
+  std::vector<Walked> found = WalkPage(cursor, /*skips_marked=*/false);
   std::sort(found.begin(), found.end(),
             [](const Walked& a, const Walked& b) { return IsBefore(a, b); });
   return found;
 }
 
-std::vector<Index::Walked> Index::NextPageUnsorted(Cursor* cursor) const {
+std::vector<Index::Walked> Index::WalkPage(Cursor* cursor,
+                                           bool skips_marked) const {
   const Cursor from = *cursor;
   const Page* page = PageOf(Reversed(from.position >> (kHashBits - kMaxDepth)));
-  const int rest = kHashBits - InfoOf(page).depth;
+  const PageInfo info = InfoOf(page);
+  const int rest = kHashBits - info.depth;
   const uint32_t end = ((from.position >> rest) + 1) << rest;
 
-  std::vector<Walked> found(InfoOf(page).entries + overflow_.size());
+  // Which entries are wanted is chance, so they are chosen without a branch for
+  // each. If the page's bit is 0, a free entry would look like an unmarked one.
+  // Subtracting 1 sets the bit in a free entry, and changes it in no other.
+  const bool wants_all = !skips_marked || info.depth == 0;
+  const Entry mask = wants_all ? ~Entry{0} : kMarkBit;
+  const Entry seeks_zero = !wants_all && (info.low & 1) == 0 ? 1 : 0;
+  const auto wanted = [mask, seeks_zero](Entry entry) {
+    return ((entry - seeks_zero) ^ -seeks_zero) & mask;
+  };
+  std::array<Entry, kPageEntries> chosen;
+  size_t count = 0;
+  for (const auto& line : page->lines) {
+    Entry any = 0;
+#pragma GCC unroll 8
+    for (const Entry entry : line) any |= wanted(entry);
+    if (any == 0) continue;
+    for (const Entry entry : line) {
+      chosen[count] = entry;
+      count += wanted(entry) != 0 ? 1 : 0;
+    }
+  }
+
+  std::vector<Walked> found(count + overflow_.size());
   Walked* next = found.data();
   const auto add = [&](uint32_t bits, const RecordHeader* record) {
     const uint32_t position = PositionOf(bits);
@@ -59,11 +84,8 @@ std::vector<Index::Walked> Index::NextPageUnsorted(Cursor* cursor) const {
     if (position == from.position && record->lsn <= from.lsn) return;
     *next++ = {.position = position, .record = record};
   };
-  for (const auto& line : page->lines) {
-    for (const Entry entry : line) {
-      if (entry == 0) break;
-      add(BitsOf(entry), RecordOf(entry));
-    }
+  for (const Entry entry : std::span(chosen).first(count)) {
+    add(BitsOf(Unmarked(entry, info)), RecordOf(entry));
   }
   for (const auto& [hash, entry] : overflow_) {
     add(StoredBits(hash), RecordOf(entry));

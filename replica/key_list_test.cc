@@ -187,6 +187,37 @@ class LargeKeyListTest : public KeyListTest {
   LargeKeyListTest() : KeyListTest(64 * 1024) {}
 };
 
+TEST_F(LargeKeyListTest, DeletedKeysCostAListNoSteps) {
+  for (int i = 0; i < 4000; ++i) ASSERT_TRUE(Put(std::to_string(i), "v"));
+  for (int i = 5; i < 4000; ++i) ASSERT_TRUE(Delete(std::to_string(i)));
+  ASSERT_EQ(state_->index.size(), 4000u);
+  EXPECT_FALSE(TakePage({.most_bytes = 8000}));
+  EXPECT_EQ(seen_, 5u);
+}
+
+TEST_F(LargeKeyListTest, ListSkipsKeysThatHaveBecomeTombstonesInPlace) {
+  for (int i = 0; i < 4000; ++i) {
+    ASSERT_TRUE(PutUntil(i % 10 == 0 ? 100 : 0, std::to_string(i), "v"));
+  }
+  // Only a record that has left the run is changed in place.
+  for (int i = 0; i < 300; ++i) ASSERT_TRUE(Put("1", std::string(40'000, 'v')));
+  ASSERT_TRUE(PassTime(100));
+  for (int i = 0; i < 100; ++i) {
+    state_->expired_keys.Turn(now_ns_ += 5'000'000, ExpiredKeys::Need::kNow,
+                              [] {});
+  }
+  size_t tombstones = 0;
+  state_->index.ForEach([&](const logstore::RecordHeader& record) {
+    tombstones += logstore::IsTombstone(record) ? 1 : 0;
+  });
+  ASSERT_EQ(tombstones, 400u);
+  size_t walked = 0;
+  for (logstore::Index::Cursor cursor; !cursor.at_end();) {
+    walked += state_->index.NextPageUnsorted(&cursor).size();
+  }
+  EXPECT_EQ(walked, 3600u);
+}
+
 TEST_F(LargeKeyListTest, CountWalksOnlyIfAKeyMayHaveExpired) {
   for (int i = 0; i < 10'000; ++i) {
     const std::string key = std::to_string(i);
