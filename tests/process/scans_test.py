@@ -103,6 +103,20 @@ class ScansTest(unittest.TestCase):
         refused = self.cluster.tool("scan", "--start", "b", "--end", "a", code=2)
         self.assertIn(b"--end is before", refused.stderr)
 
+    def test_values_of_which_few_fill_a_page_come_with_their_keys(self):
+        self.start()
+        pairs = {b"k\0%03d" % i: b"%03d" % i * (10 if i % 5 == 0 else 500) for i in range(700)}
+        versions = self.client.put_many(pairs)
+        wanted = [whale.ScanEntry(key, value, version, len(value), False)
+                  for (key, value), version in zip(pairs.items(), versions)]
+        for limit in 1, 5, 100, 700:
+            entries = list(self.client.scan(limit=limit))
+            self.assertTrue(entries == wanted[:limit])
+            self.assertIs(type(entries[-1]), whale.ScanEntry)
+        self.assertEqual(list(self.client.keys("k")), list(pairs))
+        with self.assertRaisesRegex(whale.InvalidArgument, "4097 bytes"):
+            next(self.client.keys("k" * 4097))
+
     def test_listings_use_the_sorted_copy_and_never_build_it(self):
         self.start()
         self.load(b"a", 5000)
