@@ -86,6 +86,19 @@ class ReadingTest(TestCase):
         self.cluster.resume(*SERVERS)
         self.assertEqual(self.wait(kept), [stored.get(key) for key in keys])
 
+    def test_get_many_ends_in_the_turn_of_its_result_or_of_the_close(self):
+        async def main():
+            gets = self.aio.get_many(["a", "b"])
+            while self.aio._driver._waiting:
+                await asyncio.sleep(0)
+            self.assertEqual(gets.result(), [None, None])
+            unfinished = self.aio.get_many(["a"] * 1000), self.aio.put_many({"a": "", "b": ""})
+            await self.aio.close()
+            for call in unfinished:
+                self.assertRaisesRegex(whale.Error, "closed before the answer", call.result)
+            self.assertEqual(len(unfinished[1].exception().outcomes), 2)
+        self.wait(main())
+
     def test_call_from_another_loop_raises_and_writes_nothing(self):
         async def call(function):
             await function()

@@ -3,10 +3,11 @@
 A ctypes struct for each key would cost more than the key's write. So the keys and values
 are joined, and the structs are packed as bytes that point into that text."""
 import struct
-from ctypes import POINTER, c_char, c_char_p, c_void_p, cast, sizeof, string_at
+from ctypes import POINTER, c_char_p, c_void_p, cast, sizeof
 from typing import Any, Dict, List, Optional, Tuple, Union
 
 from . import _library as lib
+from ._library import BASE, MEMORY
 from ._many_writes import packed
 from ._mutations import Delete, Put, struct_of
 from ._requests import RAISES, Request
@@ -21,25 +22,23 @@ _CONDITION = struct.Struct("PNQQ")
 _PUT = struct.Struct(f"NIIPNPN{sizeof(lib.Mutation) - lib.Mutation.version.offset}x")
 # Of a whale_read: status, typed, value, value_bytes and version.
 _READ = struct.Struct("iiPNQ16xP")
-_Bytes = POINTER(c_char)
 
 
 def _reads(result: Any) -> List[Read]:
     details = lib.details_of(result)
-    # A slice of a pointer is several times as fast as string_at().
-    base, count = details.reads, details.read_count
-    memory: Any = _Bytes(c_char.from_address(base))
+    count = details.read_count
+    reads = _READ.iter_unpack(lib.bytes_at(details.reads, count * _READ.size))
     return [(None, 0, 0, watermark) if absent else
-            (memory[address - base:address - base + size], typed, version, 0)
+            (MEMORY[address - BASE:address - BASE + size], typed, version, 0)
             for (absent, typed, address, size, version, _), watermark
-            in zip(_READ.iter_unpack(memory[:count * _READ.size]), details.watermarks[:count])]
+            in zip(reads, details.watermarks[:count])]
 
 
 def _read(result: Any) -> Read:
     details = lib.details_of(result)
     if result.version == 0:
         return None, 0, 0, details.watermark
-    return string_at(result.value, result.value_bytes), details.typed, result.version, 0
+    return lib.bytes_at(result.value, result.value_bytes), details.typed, result.version, 0
 
 
 def observe(key: bytes) -> Request[Read]:

@@ -5,17 +5,19 @@ from typing import Any, Callable, Dict, Optional, Tuple, TypeVar
 
 from ._errors import Error
 from ._requests import Request
-from ._session import MOST_RESULTS, Session, outcome
+from ._session import Session, outcome
 
 T = TypeVar("T")
+OnDone = Callable[["asyncio.Future[Any]"], None]
 
 
 class _Call(asyncio.Future):  # type: ignore[type-arg]
     """A callback would learn of cancel() only after the turn that sends the call."""
 
-    __slots__ = ("session", "number")
+    __slots__ = ("session", "number", "on_done")
     session: Session
     number: int
+    on_done: Optional[OnDone]
 
     def cancel(self, *arguments: Any, **keywords: Any) -> bool:
         if not self.done():
@@ -33,8 +35,7 @@ class Driver:
         self._thread = get_ident()
         self._number = 0
         # By number: unfinished operations.
-        self._waiting: Dict[
-            int, Tuple["Request[Any]", "asyncio.Future[Any]"]] = {}
+        self._waiting: Dict[int, Tuple["Request[Any]", _Call]] = {}
         self._is_abandoned = False
         self._is_starting = False
         self._turn_is_due = False
@@ -64,6 +65,8 @@ class Driver:
             if not future.done():
                 future.set_exception(
                     Error("the client was closed before the answer came"))
+                if future.on_done is not None:
+                    future.on_done(future)
 
     @property
     def loop(self) -> asyncio.AbstractEventLoop:
@@ -83,13 +86,16 @@ class Driver:
             raise RuntimeError("the client belongs to another event loop; "
                                "connect a client in each")
 
-    def start(self, request: "Request[T]") -> "asyncio.Future[T]":
+    def start(self, request: "Request[T]",
+              on_done: Optional[OnDone] = None) -> "asyncio.Future[T]":
+        """`on_done` gets the future as soon as that has a result or an error, whereas a
+        callback of the future would wait for the loop's next turn. It must not raise."""
         self.check_caller()
         if self._is_starting:
             raise RuntimeError("a signal handler has interrupted a call; use "
                                "the loop's add_signal_handler()")
         future = _Call(loop=self._loop)
-        future.session, future.number = self._session, 0
+        future.session, future.number, future.on_done = self._session, 0, on_done
         try:
             self._is_starting = True
             future.number = self._number = number = self._number + 1
@@ -120,6 +126,29 @@ class Driver:
         self._turn_is_due = False
         if self._descriptor < 0:
             return
+        wait_us = 0
+        if not self._deliver():
+            wait_us = self._session.prepare_wait()
+            if wait_us == 0:  # a near server may have replied meanwhile
+                self._deliver()
+        if self._is_abandoned and not self._waiting:
+            self.close()
+            return
+        # After results, the next turn follows the tasks that they wake. So it
+        # sends their next calls in the same turn of the loop.
+        if wait_us == 0:
+            self._turn_soon()
+            return
+        # A timer that is due earlier also serves: its turn sets the next one.
+        due = self._loop.time() + wait_us / 1e6
+        if self._timer is not None:
+            if self._timer.when() <= due:
+                return
+            self._timer.cancel()
+        self._timer = self._loop.call_at(due, self._on_timer)
+
+    def _deliver(self) -> int:
+        """Returns the number of results."""
         count, results = self._session.take(0)
         for i in range(count):
             result = results[i].contents
@@ -132,20 +161,9 @@ class Driver:
                 future.set_result(outcome(request, result))
             except Exception as error:
                 future.set_exception(error)
-        if self._is_abandoned and not self._waiting:
-            self.close()
-            return
-        wait_us = 0 if count == MOST_RESULTS else self._session.prepare_wait()
-        if wait_us == 0:
-            self._turn_soon()
-            return
-        # A timer that is due earlier also serves: its turn sets the next one.
-        due = self._loop.time() + wait_us / 1e6
-        if self._timer is not None:
-            if self._timer.when() <= due:
-                return
-            self._timer.cancel()
-        self._timer = self._loop.call_at(due, self._on_timer)
+            if future.on_done is not None:
+                future.on_done(future)
+        return count
 
     def _on_timer(self) -> None:
         self._timer = None

@@ -2,7 +2,7 @@
 import contextlib
 import ctypes
 import os
-from ctypes import (POINTER, Structure, c_char_p, c_int, c_int64, c_size_t,
+from ctypes import (POINTER, Structure, c_char, c_char_p, c_int, c_int64, c_size_t,
                     c_uint32, c_uint64, c_void_p)
 from typing import Any
 
@@ -19,6 +19,10 @@ IF_ABSENT, IF_PRESENT, IF_VALUE, RETURN_OLD = 32, 64, 128, 256
 WITH_RESERVED, ESTIMATE, AT_REPLICA, TYPED = 512, 1024, 2048, 4096
 FOLLOWS_SPLITS, KEYS_ONLY, IF_SORTED, WITH_EXPIRY = 8192, 16384, 32768, 65536
 WITH_TIMEOUT = 131072
+
+# MEMORY[address - BASE:address - BASE + size] is several times as fast as string_at().
+MEMORY: Any = ctypes.pointer(c_char())
+BASE = ctypes.addressof(MEMORY.contents)
 
 
 class Operation(Structure):
@@ -216,3 +220,8 @@ def function_that_waits(name: str, result: Any, *arguments: Any) -> Any:
 
 def details_of(result: Result) -> Any:
     return _details_of(result).contents
+
+
+def bytes_at(address: int, size: int) -> bytes:
+    start = address - BASE
+    return MEMORY[start:start + size]  # type: ignore[no-any-return]

@@ -2,21 +2,19 @@
 
 The library copies what it is given. So a large call hands over one part after the other."""
 import array
-import contextlib
 from collections import Counter, abc
-from ctypes import sizeof, string_at
-from typing import Any, Iterable, Iterator, List, Mapping, Optional, Sequence, Tuple, Union
+from ctypes import sizeof
+from typing import Any, Iterable, List, Mapping, Optional, Sequence, Tuple, Union
 
 from . import _library as lib
 from ._errors import Error, InvalidArgument, WriteOutcome
-from ._requests import RAISES, Data, Request, Time, to_bytes, to_ms, within
+from ._requests import MAX_KEY_BYTES, RAISES, Data, Request, Steps, Time, to_bytes, to_ms, within
 
 # The type of a mapping's keys is invariant, so Data would refuse a Dict[str, bytes].
 Pairs = Union[Mapping[Any, Data], Iterable[Tuple[Data, Data]]]
 
 _PART_KEYS = 16384
 _PART_BYTES = 16 << 20
-_MAX_KEY_BYTES = 4096
 _MAX_VALUE_BYTES = 4 << 20
 
 
@@ -47,9 +45,8 @@ def outcomes_of(result: Any) -> List[WriteOutcome]:
     return [kinds[details.writes[i].outcome] for i in range(details.write_count)]
 
 
-class ManyWrites:
-    """Run the requests of parts() one after the other, within explained(). They fill
-    in `versions`. Does no I/O."""
+class ManyWrites(Steps[Any]):
+    """Each step is one part."""
 
     def __init__(self, keys: List[bytes], values: Optional[List[Data]], flags: int,
                  ttl: Optional[Time], timeout: Optional[Time]) -> None:
@@ -65,32 +62,29 @@ class ManyWrites:
         self._end = 0  # of the parts that were begun
         self.versions: List[int] = []  # 0 for an absent key
 
-    def parts(self) -> Iterator[Request[None]]:
-        while self._end < len(self._keys):
-            first, end = self._end, self._end + _PART_KEYS
-            while end > first + 1 and (sum(self._key_lengths[first:end]) +
-                                       sum(self._value_lengths[first:end]) > _PART_BYTES):
-                end = (first + end) // 2
-            # The library sees only one part, and would refuse a later one too late.
-            if first == 0 and end < len(self._keys):
-                self._check()
-            self._end = min(end, len(self._keys))
-            yield within(self._timeout, (self._take, RAISES, self._operation(first, end)))
+    def next_requests(self) -> List[Request[None]]:
+        first, count = self._end, len(self._keys)
+        if first == count:
+            return []
+        end = min(first + _PART_KEYS, count)
+        while end > first + 1 and (sum(self._key_lengths[first:end]) +
+                                   sum(self._value_lengths[first:end]) > _PART_BYTES):
+            end = (first + end) // 2
+        # The library sees only one part, and would refuse a later one too late.
+        if first == 0 and end < count:
+            self._check()
+        self._end = end
+        return [within(self._timeout, (self._take, RAISES, self._operation(first, end)))]
 
-    @contextlib.contextmanager
-    def explained(self) -> Iterator[None]:
+    def explain(self, error: Error) -> None:
         """Extends the outcomes of a part's error to all keys."""
-        try:
-            yield
-        except Error as error:
-            done = [WriteOutcome.APPLIED if version else WriteOutcome.NOT_APPLIED
-                    for version in self.versions]
-            failed = list(error.outcomes) or [error.outcome] * (self._end - len(done))
-            rest = [WriteOutcome.NOT_APPLIED] * (len(self._keys) - self._end)
-            error.outcomes = done + failed + rest
-            if any(self.versions):
-                error.outcome = WriteOutcome.UNKNOWN
-            raise
+        done = [WriteOutcome.APPLIED if version else WriteOutcome.NOT_APPLIED
+                for version in self.versions]
+        failed = list(error.outcomes) or [error.outcome] * (self._end - len(done))
+        rest = [WriteOutcome.NOT_APPLIED] * (len(self._keys) - self._end)
+        error.outcomes = done + failed + rest
+        if any(self.versions):
+            error.outcome = WriteOutcome.UNKNOWN
 
     def result(self) -> Any:
         """The versions of puts, or the number of deleted keys."""
@@ -100,8 +94,8 @@ class ManyWrites:
 
     def _check(self) -> None:
         for length in min(self._key_lengths), max(self._key_lengths):
-            if not 1 <= length <= _MAX_KEY_BYTES:
-                raise InvalidArgument(f"a key has {length} bytes; keys have 1 to {_MAX_KEY_BYTES}")
+            if not 1 <= length <= MAX_KEY_BYTES:
+                raise InvalidArgument(f"a key has {length} bytes; keys have 1 to {MAX_KEY_BYTES}")
         length = max(self._value_lengths, default=0)
         if length > _MAX_VALUE_BYTES:
             raise InvalidArgument(
@@ -130,7 +124,7 @@ class ManyWrites:
 
     def _take(self, result: Any) -> None:
         details = lib.details_of(result)
-        self.versions += array.array("Q", string_at(details.versions, 8 * details.version_count))
+        self.versions += details.versions[:details.version_count]
 
 
 def puts(pairs: Pairs, ttl: Optional[Time], keep_ttl: bool, replicated: bool,

@@ -1,11 +1,22 @@
 """Takes the keys out of a page of a list or a scan. A call of ctypes for each
 key would cost more than the server's work, so these read whole columns."""
-from ctypes import POINTER, c_char, c_char_p, c_int, c_size_t, c_uint64, cast, sizeof
-from typing import Any, List
+from ctypes import POINTER, addressof, c_char_p, c_void_p, sizeof
+from itertools import repeat
+from typing import Any, List, Type, TypeVar
 
-from ._library import Key
+from ._library import BASE, MEMORY, Key, bytes_at
 
-_Bytes = POINTER(c_char)
+T = TypeVar("T")
+
+_Strings = POINTER(c_char_p)
+_Addresses = c_void_p * 2
+_WORD_BYTES = 8
+
+
+def rows_of(kind: Type[T], *columns: List[Any]) -> List[T]:
+    """Makes a NamedTuple of each row. Its own constructor is Python code, and far slower."""
+    new: Any = tuple.__new__
+    return list(map(new, repeat(kind), zip(*columns)))
 
 
 class Columns:
@@ -13,17 +24,26 @@ class Columns:
     valid as long as the result."""
 
     def __init__(self, result: Any) -> None:
-        self._count: int = result.key_count
-        addresses = cast(result.keys, POINTER(c_size_t))
-        self._first: int = addresses[0] if self._count else 0
-        # A later library may have more members.
-        self._stride: int = addresses[1] - self._first if self._count > 1 else sizeof(Key)
+        count: int = result.key_count
+        first, stride = BASE, sizeof(Key)
+        if count:
+            self._pointers = addressof(result.keys.contents)
+            addresses: Any = _Addresses.from_address(self._pointers)
+            first = addresses[0]
+            if count > 1:  # a later library may have more members
+                stride = addresses[1] - first
+        self._step = stride // _WORD_BYTES
+        self._words = memoryview(bytes_at(first, count * stride)).cast("Q")
 
     def keys(self) -> List[bytes]:
-        keys: List[bytes] = self._column(Key.key, c_char_p)
-        lengths = self._column(Key.key_bytes, c_size_t)
+        if not self._words:
+            return []
+        # `key` is the first member.
+        column: Any = _Strings.from_address(self._pointers)
+        keys: List[bytes] = column[0:len(self._words):self._step]
+        lengths = self._column(Key.key_bytes)
         # ctypes has ended each key at its first zero byte.
-        if sum(map(len, keys)) == sum(lengths):
+        if len(b"".join(keys)) == sum(lengths):
             return keys
         return self._strings(Key.key, lengths)
 
@@ -32,25 +52,18 @@ class Columns:
         return self._strings(Key.value, self.value_lengths())
 
     def value_lengths(self) -> List[int]:
-        return self._column(Key.value_bytes, c_uint64)
+        return self._column(Key.value_bytes)
 
     def versions(self) -> List[int]:
-        return self._column(Key.version, c_uint64)
+        return self._column(Key.version)
 
     def typed(self) -> List[bool]:
-        return list(map(bool, self._column(Key.typed, c_int)))
+        # The upper half of its word is padding.
+        return [word & 0xffffffff != 0 for word in self._column(Key.typed)]
 
-    def _column(self, member: Any, kind: Any) -> List[Any]:
-        if not self._count:
-            return []
-        step = self._stride // sizeof(kind)
-        pointer: Any = cast(self._first + member.offset, POINTER(kind))
-        column: List[Any] = pointer[0:self._count * step:step]
-        return column
+    def _column(self, member: Any) -> List[int]:
+        return self._words[member.offset // _WORD_BYTES::self._step].tolist()
 
     def _strings(self, member: Any, lengths: List[int]) -> List[bytes]:
-        # A slice of a pointer is several times as fast as string_at().
-        base = self._first
-        memory: Any = cast(base, _Bytes)
-        return [memory[address - base:address - base + length] if address else b""
-                for address, length in zip(self._column(member, c_size_t), lengths)]
+        return [MEMORY[address - BASE:address - BASE + length] if address else b""
+                for address, length in zip(self._column(member), lengths)]

@@ -1,10 +1,10 @@
 """Reads, lists and counts with all options, and what they return."""
-from ctypes import sizeof, string_at
+from ctypes import sizeof
 from typing import Any, Dict, List, NamedTuple, Optional, Set, Tuple
 
 from . import _library as lib
 from ._elements import fields_of, members_of
-from ._pages import Columns
+from ._pages import Columns, rows_of
 from ._requests import RAISES, Data, Request, read_flags, to_bytes, unsigned
 
 
@@ -88,7 +88,7 @@ def add_counts(first: KeyCount, second: KeyCount) -> KeyCount:
 
 def _read_result(result: Any) -> ReadResult:
     details = lib.details_of(result)
-    return ReadResult(string_at(result.value, result.value_bytes),
+    return ReadResult(lib.bytes_at(result.value, result.value_bytes),
                       result.version, seconds_of(result.lifetime_ms),
                       seconds_of(details.expires_unix_ms), bool(details.typed))
 
@@ -100,12 +100,12 @@ def _head_result(result: Any) -> HeadResult:
 
 
 def _cursor(result: Any) -> str:
-    return string_at(result.value, result.value_bytes).decode()
+    return lib.bytes_at(result.value, result.value_bytes).decode()
 
 
 def _key_page(result: Any) -> KeyPage:
     page = Columns(result)
-    return KeyPage(list(map(ListedKey, page.keys(), page.versions(), page.value_lengths())),
+    return KeyPage(rows_of(ListedKey, page.keys(), page.versions(), page.value_lengths()),
                    _cursor(result))
 
 

@@ -1,11 +1,12 @@
 """Runs a session's operations for threads that wait for them."""
 import itertools
 import threading
-from typing import Any, Callable, List, Set, TypeVar
+from typing import Callable, List, Set, TypeVar
 
 from . import _green as green
+from . import _library as lib
 from ._errors import Error
-from ._requests import Request
+from ._requests import Request, Steps
 from ._session import KEPT_BYTES, Session, outcome
 
 T = TypeVar("T")
@@ -52,10 +53,20 @@ class Runner:
             return self.call(lambda session: session.run(request))
         return self.call(lambda session: self._exchange(session, request))
 
-    def run_all(self, all_requests: "List[Request[T]]") -> List[T]:
-        if not all_requests or threading.get_ident() in self._callers:
-            return [self.run(each) for each in all_requests]
-        return self.call(lambda session: self._gather(session, all_requests))
+    def run_steps(self, steps: "Steps[T]") -> T:
+        try:
+            all_requests = steps.next_requests()
+            while all_requests:
+                if len(all_requests) == 1 or self.is_in_call():
+                    for request in all_requests:
+                        self.run(request)
+                else:
+                    self.call(lambda session: self._gather(session, all_requests))
+                all_requests = steps.next_requests()
+        except Error as error:
+            steps.explain(error)
+            raise
+        return steps.result()
 
     def close(self) -> None:
         self._is_closed = True
@@ -95,32 +106,32 @@ class Runner:
         try:
             return outcome(request, result)
         finally:
-            if count > 1 or result.key_count or result.value_bytes > KEPT_BYTES:
+            asked = request[2]
+            if (count > 1 or result.key_count or result.value_bytes > KEPT_BYTES or
+                    isinstance(asked, lib.Operation) and asked.key_count):
                 session.free_results()
 
-    def _gather(self, session: Session, all_requests: "List[Request[T]]") -> List[T]:
+    def _gather(self, session: Session, all_requests: "List[Request[None]]") -> None:
         if green.is_patched():
-            return self._greenlets.run(all_requests)
-        places = {next(self._numbers): place for place in range(len(all_requests))}
-        values: List[Any] = [None] * len(all_requests)
+            self._greenlets.run(all_requests)
+            return
+        waiting = {next(self._numbers): request for request in all_requests}
         error = None
         try:
-            for number, place in places.items():
-                session.start(all_requests[place], number)
-            while places:
+            for number, request in waiting.items():
+                session.start(request, number)
+            while waiting:
                 count, results = session.take(_SLICE_US)
                 for result in (results[i].contents for i in range(count)):
-                    if result.context not in places:
+                    if result.context not in waiting:
                         continue
-                    place = places.pop(result.context)
                     try:
-                        values[place] = outcome(all_requests[place], result)
+                        outcome(waiting.pop(result.context), result)
                     except Exception as failure:  # raised once all have ended
                         error = failure
         finally:
-            for number in places:
+            for number in waiting:
                 session.cancel(number)
             session.free_results()
         if error is not None:
             raise error
-        return values

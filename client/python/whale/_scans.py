@@ -1,15 +1,16 @@
 """Ordered scans, and the listing by prefix that uses them where it is free."""
-from ctypes import sizeof, string_at
+from ctypes import sizeof
 from typing import Any, Dict, List, NamedTuple, Optional, Set, Tuple
 
 from . import _library as lib
-from . import _requests as requests
 from ._elements import fields_of, members_of
-from ._errors import FailedPrecondition, InvalidArgument
-from ._pages import Columns
-from ._requests import RAISES, Data, Request, to_bytes, unsigned
+from ._pages import Columns, rows_of
+from ._requests import MAX_KEY_BYTES, RAISES, Data, Request, to_bytes, unsigned
 
 _ENTRIES_PER_CALL = 1000
+
+# The keys of a scan or a walk, and where it continues. b"" is the end.
+KeysPage = Tuple[List[bytes], bytes]
 
 
 class ScanEntry(NamedTuple):
@@ -36,9 +37,13 @@ class ScanPage(NamedTuple):
 def _scan_page(result: Any) -> ScanPage:
     page = Columns(result)
     return ScanPage(
-        list(map(ScanEntry, page.keys(), page.values(), page.versions(),
-                 page.value_lengths(), page.typed())),
-        string_at(result.value, result.value_bytes))
+        rows_of(ScanEntry, page.keys(), page.values(), page.versions(), page.value_lengths(),
+                page.typed()),
+        lib.bytes_at(result.value, result.value_bytes))
+
+
+def _keys_page(result: Any) -> KeysPage:
+    return Columns(result).keys(), lib.bytes_at(result.value, result.value_bytes)
 
 
 def flags_of(keys_only: bool, with_reserved: bool, if_sorted: bool = False) -> int:
@@ -80,28 +85,30 @@ class Listing:
     """The calls of keys(). With a prefix it scans for as long as all shards
     have sorted their keys anyway, and else walks. Does no I/O."""
 
-    # From a shard without a sorted copy. The walk has its own words for a prefix
-    # that is too long.
-    CANNOT_SCAN = (FailedPrecondition, InvalidArgument)
-
     def __init__(self, prefix: Data) -> None:
         self._prefix = to_bytes(prefix)
-        self._range = Range(b"", b"", self._prefix, None, lib.KEYS_ONLY | lib.IF_SORTED)
+        self._start = b""  # the scan has returned all keys below it
         self._cursor = b""
-        self.is_scanning = bool(self._prefix)
+        # The walk has its own words for a prefix that is too long.
+        self._is_scanning = 0 < len(self._prefix) <= MAX_KEY_BYTES
         self.is_done = False
 
-    def request(self) -> Request[Any]:
-        if self.is_scanning:
-            return self._range.request()
-        return requests.keys(self._prefix, self._cursor)
+    def request(self) -> Request[Optional[KeysPage]]:
+        """Its result is None if a shard has no sorted copy."""
+        if self._is_scanning:
+            _, _, scan = scan_page(self._start, b"", self._prefix, _ENTRIES_PER_CALL,
+                                   lib.KEYS_ONLY | lib.IF_SORTED)
+            return _keys_page, None, scan
+        return _keys_page, ([], b""), (lib.LIST_KEYS, 0, self._prefix, self._cursor, 0, 0, 0)
 
-    def take(self, page: Any) -> List[bytes]:
-        if self.is_scanning:
-            self.is_done = not page.next
-            return [entry.key for entry in self._range.take(page)]
-        listed: Tuple[List[bytes], bytes] = page
-        keys, self._cursor = listed
-        self.is_done = not self._cursor
-        start = self._range.start
+    def take(self, page: Optional[KeysPage]) -> List[bytes]:
+        if page is None:
+            self._is_scanning = False
+            return []
+        keys, position = page
+        self.is_done = not position
+        if self._is_scanning:
+            self._start = position
+            return keys
+        self._cursor, start = position, self._start
         return [key for key in keys if key >= start] if start else keys

@@ -63,12 +63,12 @@ class Session:
             status = lib.start(self._handle, operation, None, number)
             if len(value) > KEPT_BYTES:
                 operation.value = b""
+        elif isinstance(asked, lib.Operation):
+            status = lib.start(self._handle, asked, None, number)
         elif isinstance(asked, lib.Mutation):
             status = lib.start_write(self._handle, asked, None, number)
         elif isinstance(asked, lib.Batch):
             status = lib.start_commit(self._handle, asked, None, number)
-        elif isinstance(asked, lib.Operation):
-            status = lib.start(self._handle, asked, None, number)
         else:
             status = asked(self._handle, number)
         if status:
