@@ -152,12 +152,17 @@ jobject Get(JNIEnv* env, jlong client, uint32_t flags, jbyteArray key,
 // Returns the array of what `entry_at` returns for each index.
 template <typename EntryAt>
 jobjectArray NewEntries(JNIEnv* env, size_t count, EntryAt entry_at) {
-  constexpr jint kMaxReferences = 4;
+  // A frame costs about as much as an array, so many entries share one.
+  constexpr size_t kEntriesPerFrame = 16;
+  constexpr jint kMaxReferences = 4 * kEntriesPerFrame;
   jobjectArray entries = env->NewObjectArray(count, entry_class, nullptr);
-  for (size_t i = 0; i < count && !env->ExceptionCheck(); ++i) {
+  for (size_t i = 0; i < count && !env->ExceptionCheck();) {
     if (env->PushLocalFrame(kMaxReferences) != 0) break;
-    jobject entry = entry_at(i);
-    if (!env->ExceptionCheck()) env->SetObjectArrayElement(entries, i, entry);
+    do {
+      jobject entry = entry_at(i);
+      if (env->ExceptionCheck()) break;
+      env->SetObjectArrayElement(entries, i, entry);
+    } while (++i < count && i % kEntriesPerFrame != 0);
     env->PopLocalFrame(nullptr);
   }
   return entries;
