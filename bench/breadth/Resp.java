@@ -4,8 +4,12 @@ import java.io.BufferedInputStream;
 import java.io.BufferedOutputStream;
 import java.io.DataInputStream;
 import java.io.IOException;
+import java.io.InputStream;
 import java.io.OutputStream;
 import java.net.Socket;
+import java.net.UnixDomainSocketAddress;
+import java.nio.channels.Channels;
+import java.nio.channels.SocketChannel;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -20,13 +24,23 @@ final class Resp {
   private final OutputStream output;
 
   Resp(String address, String awaitedReplicas, Duration timeout) throws IOException {
-    String[] parts = address.split(":");
-    Socket socket = new Socket(parts[0], Integer.parseInt(parts[1]));
-    socket.setTcpNoDelay(true);
-    socket.setSoTimeout((int) timeout.toMillis());
+    InputStream in;
+    OutputStream out;
+    if (address.startsWith("/")) {
+      SocketChannel channel = SocketChannel.open(UnixDomainSocketAddress.of(address));
+      in = Channels.newInputStream(channel);
+      out = Channels.newOutputStream(channel);
+    } else {
+      String[] parts = address.split(":");
+      Socket socket = new Socket(parts[0], Integer.parseInt(parts[1]));
+      socket.setTcpNoDelay(true);
+      socket.setSoTimeout((int) timeout.toMillis());
+      in = socket.getInputStream();
+      out = socket.getOutputStream();
+    }
     this.awaitedReplicas = awaitedReplicas;
-    input = new DataInputStream(new BufferedInputStream(socket.getInputStream(), BUFFER_BYTES));
-    output = new BufferedOutputStream(socket.getOutputStream(), BUFFER_BYTES);
+    input = new DataInputStream(new BufferedInputStream(in, BUFFER_BYTES));
+    output = new BufferedOutputStream(out, BUFFER_BYTES);
   }
 
   /** Queues a command. A part is a word, or a list of words. */
@@ -45,8 +59,11 @@ final class Resp {
     return this;
   }
 
-  /** Sends the one queued command with a WAIT, and returns the command's reply. */
+  /** Sends the one queued command with a WAIT for the replicas, and returns the command's reply. */
   Object write() throws IOException {
+    if (awaitedReplicas.equals("0")) {
+      return reply();
+    }
     Object reply = add("WAIT", awaitedReplicas, "0").reply();
     read();
     return reply;

@@ -50,7 +50,7 @@ class Contents:
 
     def __init__(self, lab: Lab, store: Store) -> None:
         self.port, awaited = int(str(store.endpoint["port"])), awaited_by(store)
-        self.is_valkey = awaited > 0
+        self.is_valkey = bool(store.endpoint.get("waits"))
         self.wait: list[Exchange] = [(("WAIT", str(awaited), "0"), f":{awaited}\r\n")] * (
             awaited > 0)
         self._socket = lab.enter(socket.create_connection(("127.0.0.1", self.port),

@@ -1,5 +1,5 @@
-// The jobs in C++, for Whale's SDK and for hiredis. The latter also measure the
-// gateway. drivers.py describes the protocol.
+// The jobs for Whale's SDKs in C++ and C, and for hiredis. The latter also
+// measure the gateway. drivers.py describes the protocol.
 #include <hiredis/hiredis.h>
 
 #include <algorithm>
@@ -22,6 +22,7 @@
 #include "whale/lock.h"
 #include "whale/transaction.h"
 #include "whale/watch.h"
+#include "whale/whale.h"
 
 namespace whale::bench::breadth {
 namespace {
@@ -168,6 +169,153 @@ class WhaleJobs {
   std::string_view value_;
 };
 
+// They use only whale/whale.h.
+class CJobs {
+ public:
+  CJobs(const std::string& address, const std::string& /*replicas*/) {
+    const std::string timeout = absl::StrCat(kTimeoutSeconds, "s");
+    const char* const options[] = {"cluster", address.c_str(), "timeout",
+                                   timeout.c_str(), nullptr};
+    whale_client* client = nullptr;
+    CheckCall(whale_connect(options, &client));
+    client_.reset(client);
+  }
+
+  static auto Find(const std::string& name) {
+    static const std::map<std::string, void (CJobs::*)(Keys)> kJobs = {
+        {"put", &CJobs::Put},
+        {"get", &CJobs::Get},
+        {"get_many", &CJobs::GetMany},
+        {"put_many", &CJobs::PutMany},
+        {"transaction", &CJobs::Transact},
+        {"listing", &CJobs::List},
+        {"scan", &CJobs::Scan}};
+    return kJobs.at(name);
+  }
+
+  void Begin(std::string_view value) { value_ = value; }
+  void End() {}
+
+ private:
+  using Result = std::unique_ptr<whale_result, decltype(&whale_free)>;
+
+  // Keys or values, as an operation on many keys takes them.
+  struct Joined {
+    Joined() = default;
+    explicit Joined(Keys parts) {
+      for (const std::string_view part : parts) Add(part);
+    }
+    void Add(std::string_view part) {
+      text += part;
+      lengths.push_back(static_cast<uint32_t>(part.size()));
+    }
+
+    std::string text;
+    std::vector<uint32_t> lengths;
+  };
+
+  static void CheckCall(whale_status status) {
+    if (status != WHALE_OK) Require(false, whale_message());
+  }
+
+  static std::span<const whale_read> ReadsOf(const Result& result) {
+    const whale_details& details = *whale_details_of(result.get());
+    return {details.reads, details.read_count};
+  }
+
+  template <typename Found>
+  static std::string_view ValueOf(const Found& found) {
+    return {found.value, found.value_bytes};
+  }
+
+  Result Run(whale_operation operation, std::string_view key,
+             std::string_view value = {}) {
+    operation.size = sizeof(operation);
+    operation.key = key.data();
+    operation.key_bytes = key.size();
+    operation.value = value.data();
+    operation.value_bytes = value.size();
+    whale_result* result = nullptr;
+    CheckCall(whale_run(client_.get(), &operation, &result));
+    return {result, whale_free};
+  }
+
+  void Put(Keys keys) { Run({.type = WHALE_PUT}, keys[0], value_); }
+  void Get(Keys keys) {
+    Require(ValueOf(*Run({.type = WHALE_GET}, keys[0])) == value_);
+  }
+
+  void GetMany(Keys keys) {
+    const Joined names(keys);
+    const Result result = Run({.type = WHALE_GET_MANY,
+                               .key_lengths = names.lengths.data(),
+                               .key_count = keys.size()},
+                              names.text);
+    Require(std::cmp_equal(
+        std::ranges::count(ReadsOf(result), value_, ValueOf<whale_read>),
+        keys.size()));
+  }
+
+  void PutMany(Keys keys) {
+    const Joined names(keys);
+    Joined values;
+    for (size_t i = 0; i < keys.size(); ++i) values.Add(value_);
+    Run({.type = WHALE_PUT_MANY,
+         .key_lengths = names.lengths.data(),
+         .key_count = keys.size(),
+         .value_lengths = values.lengths.data()},
+        names.text, values.text);
+  }
+
+  void Transact(Keys keys) {
+    const Joined names(keys);
+    whale_transaction* transaction = whale_transaction_begin(client_.get());
+    whale_result* got = nullptr;
+    CheckCall(whale_transaction_get_many(transaction, names.text.data(),
+                                         names.lengths.data(), keys.size(),
+                                         &got));
+    const Result result(got, whale_free);
+    for (size_t i = 0; i < keys.size(); ++i) {
+      const std::string value = std::string(ValueOf(ReadsOf(result)[i])) + "!";
+      const whale_mutation put = {.size = sizeof(put),
+                                  .type = WHALE_PUT,
+                                  .key = keys[i].data(),
+                                  .key_bytes = keys[i].size(),
+                                  .value = value.data(),
+                                  .value_bytes = value.size()};
+      CheckCall(whale_transaction_write(transaction, &put));
+    }
+    CheckCall(whale_transaction_commit(transaction, 0, nullptr));
+    whale_transaction_free(transaction);
+  }
+
+  void List(Keys keys) {
+    size_t count = 0;
+    std::string cursor;
+    do {
+      const Result page = Run({.type = WHALE_LIST_KEYS}, "k:", cursor);
+      count += page->key_count;
+      cursor = ValueOf(*page);
+    } while (!cursor.empty());
+    Require(count == keys.size());
+  }
+
+  void Scan(Keys keys) {
+    const Result page =
+        Run({.type = WHALE_SCAN, .most_keys = keys.size()}, {}, keys[0]);
+    Require(std::ranges::equal(
+        std::span(page->keys, page->key_count), keys,
+        [this](const whale_key* one, std::string_view key) {
+          return std::string_view(one->key, one->key_bytes) == key &&
+                 ValueOf(*one) == value_;
+        }));
+  }
+
+  std::unique_ptr<whale_client, decltype(&whale_close)> client_{nullptr,
+                                                                whale_close};
+  std::string_view value_;
+};
+
 using Command = std::vector<std::string_view>;
 using Reply = std::unique_ptr<redisReply, decltype(&freeReplyObject)>;
 
@@ -190,8 +338,10 @@ class RespJobs {
   RespJobs(const std::string& address, std::string awaited_replicas)
       : awaited_replicas_(std::move(awaited_replicas)) {
     const size_t colon = address.find(':');
-    context_.reset(redisConnect(address.substr(0, colon).c_str(),
-                                std::stoi(address.substr(colon + 1))));
+    context_.reset(address.starts_with('/')
+                       ? redisConnectUnix(address.c_str())
+                       : redisConnect(address.substr(0, colon).c_str(),
+                                      std::stoi(address.substr(colon + 1))));
     Require(context_->err == 0, context_->errstr);
     redisSetTimeout(context_.get(), {.tv_sec = kTimeoutSeconds, .tv_usec = 0});
   }
@@ -432,10 +582,12 @@ int main(int argc, char** argv) try {
   const std::string protocol = argc == 4 ? argv[1] : "";
   if (protocol == "whale") {
     breadth::Serve<breadth::WhaleJobs>(argv[2], argv[3]);
+  } else if (protocol == "c") {
+    breadth::Serve<breadth::CJobs>(argv[2], argv[3]);
   } else if (protocol == "resp") {
     breadth::Serve<breadth::RespJobs>(argv[2], argv[3]);
   } else {
-    std::cerr << "usage: whale_breadth_driver whale|resp HOST:PORT REPLICAS\n"
+    std::cerr << "usage: whale_breadth_driver whale|c|resp ADDRESS REPLICAS\n"
                  "bench/publish.py starts this program.\n";
     return 2;
   }

@@ -107,9 +107,12 @@ class RespJobs(Jobs):
     async def _connect(self, address: str, awaited_replicas: int) -> None:
         importlib.import_module("hiredis")  # without it, redis-py would parse in Python
         redis = importlib.import_module("redis.asyncio" if self.is_async else "redis")
-        host, port = address.split(":")
         self.awaited_replicas = awaited_replicas
-        self.connection = redis.Connection(host=host, port=int(port))
+        if address.startswith("/"):
+            self.connection = redis.UnixDomainSocketConnection(path=address)
+        else:
+            host, port = address.split(":")
+            self.connection = redis.Connection(host=host, port=int(port))
 
     async def _send(self, *commands: Command) -> list[Any]:
         connection = self.connection
@@ -118,6 +121,8 @@ class RespJobs(Jobs):
 
     async def _write(self, *commands: Command) -> Any:
         """Returns the last command's reply, or None if too few replicas have the write."""
+        if not self.awaited_replicas:
+            return (await self._send(*commands))[-1]
         *_, reply, replicas = await self._send(*commands, ("WAIT", self.awaited_replicas, 0))
         return reply if replicas >= self.awaited_replicas else None
 

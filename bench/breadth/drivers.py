@@ -1,9 +1,9 @@
 """Starts the programs that run the jobs, one for each language.
 
-A driver's arguments are `whale` or `resp`, the store's address, and the number of replicas for
-which a write over RESP waits. It connects with its first job. Each line of its input is an Input
-in JSON, with the name of a job and the value. It calls the job with each batch of keys, and
-replies with the seconds that all calls took. It exits if a reply of the store is wrong.
+A driver's arguments are `whale`, `c` or `resp`, the store's address or Unix socket, and the number
+of replicas for which a write over RESP waits. It connects with its first job. Each line of its
+input is an Input in JSON, with the name of a job and the value. It calls the job with each batch of
+keys, and replies with the seconds that all calls took. It exits if a reply of the store is wrong.
 """
 import random
 import string
@@ -19,7 +19,8 @@ from support.cluster import ROOT
 from support.java import jar_of, javac
 from support.network import address_of
 
-CPP, PYTHON, ASYNCIO, JAVA, GATEWAY = "C++", "Python", "Python with asyncio", "Java", "gateway"
+CPP, C, PYTHON, ASYNCIO, JAVA = "C++", "C", "Python", "Python with asyncio", "Java"
+GATEWAY = "gateway"
 HERE = Path(__file__).resolve().parent
 
 
@@ -56,7 +57,7 @@ def awaited_by(store: Store) -> int:
 
 
 def command_of(lab: Lab, interface: str) -> list[object]:
-    if interface in (CPP, GATEWAY):
+    if interface in (CPP, C, GATEWAY):
         return [lab.program("bench/whale_breadth_driver")]
     if interface == JAVA:
         jar, classes = jar_of(lab.whale), lab.directory()
@@ -69,11 +70,14 @@ def command_of(lab: Lab, interface: str) -> list[object]:
 
 
 def start_driver(lab: Lab, interface: str, store: Store, host: int = 0,
-                 awaited_replicas: int = 0) -> RunJob:
+                 awaited_replicas: int = 0, by_unix_socket: bool = False) -> RunJob:
     """The driver runs on `host`, if the store has a network."""
     assert not store.conditions.tls
     if isinstance(store, Whale):
-        target = ["whale", store.cluster.address]
+        target = ["c" if interface == C else "whale", store.cluster.address]
+    elif by_unix_socket:
+        assert store.socket
+        target = ["resp", str(store.socket)]
     else:
         server = address_of(store.leader) if store.network else "127.0.0.1"
         target = ["resp", f"{server}:{store.endpoint['port']}"]

@@ -10,4 +10,4 @@ NAMES = ("deployed", "ycsb", "one_sided", "many_keys", "failover", "control", "o
          "values", "writers", "rates", "full_pools", "operations", "links", "link_cases", "real",
          "volumes", "nbd", "mirror", "vm_checkpoints", "ycsb_java", "one_connection", "sizes",
          "simulated", "zones", "here", "matrix", "replication", "authors", "hot_spells", "breadth",
-         "new_clients")
+         "sdks", "new_clients")

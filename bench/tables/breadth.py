@@ -2,7 +2,7 @@
 import time
 from dataclasses import dataclass, replace
 from functools import cache, partial
-from typing import Callable, Iterator, Optional, Sequence
+from typing import Callable, Iterable, Iterator, Optional, Sequence
 
 from breadth.commands import COMMAND_LINE, ValkeyCommands, WhaleCommands
 from breadth.contents import Contents, State
@@ -102,9 +102,9 @@ def label_of(data: Input) -> str:
     if data.fields:
         return f"{data.batch:,} hashes of {data.fields} fields"
     size = data.value_bytes
-    unit, shift = ("MiB", 20) if size >> 20 else ("KiB", 10) if size >> 10 else ("B", 0)
+    unit, shift = ("B", 0) if size % 1024 else ("MiB", 20) if size >> 20 else ("KiB", 10)
     keys = f"{data.batch:,} keys" if data.batch > 1 else "1 key"
-    return f"{keys} of {size >> shift} {unit}" if size else keys
+    return f"{keys} of {size >> shift:,} {unit}" if size else keys
 
 
 def tiny(data: Input) -> Input:
@@ -122,14 +122,18 @@ def keys_per_second(feature: Feature, data: Input, contents: Contents, run_job: 
     return data.passes * data.keys / seconds
 
 
+def warm_up(lab: Lab, java_turns: Iterable[Callable[[], float]]) -> None:
+    for turn in java_turns:
+        end = time.monotonic() + lab.size(JAVA_WARM_UP_SECONDS, 0)
+        while time.monotonic() < end:
+            turn()
+
+
 def compare(lab: Lab, marker: str, labels: dict[str, str],
             turns: dict[str, Callable[[], float]]) -> Row:
     title = ", ".join(labels.values())
     if labels["interface"] == JAVA:
-        for turn in turns.values():
-            end = time.monotonic() + lab.size(JAVA_WARM_UP_SECONDS, 0)
-            while time.monotonic() < end:
-                turn()
+        warm_up(lab, turns.values())
     rates = lab.alternate(title, turns, TURNS, warm_up=not lab.quick)
     return Row(labels, {**{f"{name}, keys/s": Median(own) for name, own in rates.items()},
                         RATIO: Ratio(rates["Whale"], rates["Valkey"], title)}, marker)
