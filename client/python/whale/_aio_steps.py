@@ -37,6 +37,8 @@ class StepsFuture(asyncio.Future):  # type: ignore[type-arg]
             self.set_result(self._steps.result())
 
     def _on_part(self, part: "asyncio.Future[None]") -> None:
+        if part not in self._parts:  # Ctrl-C has struck just after its start.
+            return
         self._parts.remove(part)
         try:
             part.result()
