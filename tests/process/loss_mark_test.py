@@ -78,8 +78,8 @@ class LossMarkTest(TestCase):
         self.cluster.tool("admin", "set-policy", "--mirrors", 2, "--wait")
         self.cluster.wait_until_served_by(*SERVERS)
         self.recover(wiped=[2, 3])
-        for piped, says in (b"", b"only 0 of"), (b"x", b"only from a file"):
-            self.assertIn(says, self.cluster.tool("volume", "import", "disk", "-", "--size", 2,
+        for piped, says in (b"", b"only 0 of"), (b"x" * 600, b"only from a file"):
+            self.assertIn(says, self.cluster.tool("volume", "import", "disk", "-", "--size", 700,
                                                   "--replace", stdin=piped, code=2).stderr)
         saved = self.directory / "saved"
         done = self.cluster.tool("volume", "export", "disk", saved, "--accept-loss", "--json")
