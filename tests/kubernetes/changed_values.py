@@ -211,9 +211,10 @@ class Placement(unittest.TestCase):
 
     def test_upgrade_from_the_last_chart_keeps_it(self):
         for number, (values, upgrade, flags) in enumerate((
-                ((), "upgrade", ["--key-tags=false", "--shards=3"]),
-                ((), "upgrade --reuse-values", ["--key-tags=false", "--shards=3"]),
-                (("shards=2", "keyTags=true"), "upgrade", ["--key-tags", "--shards=2"]))):
+                ((), "upgrade", ["--key-tags", "--shards=1"]),
+                (("shards=3",), "upgrade --reuse-values", ["--key-tags", "--shards=3"]),
+                (("shards=2", "keyTags=false"), "upgrade --reset-values",
+                 ["--key-tags=false", "--shards=2"]))):
             self.install(f"old-{number}", self.old_chart, *values)
             for image in "new", "newer":
                 self.helm(f"{upgrade} whale", CHART, "--set", f"image={image}")
