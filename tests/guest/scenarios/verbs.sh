@@ -26,7 +26,7 @@ writes_without_flushes() {
 
 update() { # count
   "$whale" bench ycsb --workload w --phase run --records 50 --operations "$1" \
-    --threads 1 --pipeline 1 --value-bytes 100 --quiet >update 2>&1
+    --threads 1 --pipeline 1 --value-bytes 100 --quiet >update
 }
 
 # Each batch of delivery to a backup has one cell and one flush, and of the
