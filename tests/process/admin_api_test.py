@@ -227,6 +227,9 @@ class AdminApiTest(TestCase):
         self.assertIn(b"whale: reason: REFUSAL_PLAN_CHANGED\n",
                       admin("cancel", "--if-revision", revision, code=2).stderr)
         self.assertIn(b"server 3 stays in service", admin("cancel", "--wait").stdout)
+        self.assertNotIn("server 4", str(self.status().warnings))
+        self.assertEqual(self.reason("RemoveServer", pb.ServerRequest(server_id=1)),
+                         "REFUSAL_TOO_FEW_SERVERS")
         admin("start-maintenance", 1, "--wait")
         self.assertNotEqual(self.shards()[0].members[0], 1)
         admin("end-maintenance", 1, "--wait")
@@ -264,12 +267,24 @@ class AdminApiTest(TestCase):
                 run("openssl", "verify", "-x509_strict", "-CAfile", folder / "ca.pem",
                     folder / "cert.pem")
 
-    def test_page_names_every_call(self):
-        page = (ROOT / "docs/reference/errors.md").read_text()
-        for method in pb.DESCRIPTOR.services_by_name["Admin"].methods:
-            self.assertIn(f"| `{method.name}` |", page)
-        for reason in pb.Refusal.keys()[1:]:
-            self.assertIn(f"`{reason}`", page)
+    def test_proto_file_describes_every_call_and_reason(self):
+        run("protoc", "-I", ROOT / "proto", "--include_source_info", "-o", WORK / "described",
+            "control.proto")
+        file, = descriptor_pb2.FileDescriptorSet.FromString((WORK / "described").read_bytes()).file
+        described = {tuple(place.path) for place in file.source_code_info.location
+                     if place.leading_comments.strip()}
+        # A path alternates between the number of a descriptor's field, and an index in that field.
+        names = {(file.SERVICE_FIELD_NUMBER, i, service.METHOD_FIELD_NUMBER, j): method.name
+                 for i, service in enumerate(file.service)
+                 for j, method in enumerate(service.method)}
+        names |= {(file.ENUM_TYPE_FIELD_NUMBER, i, enum.VALUE_FIELD_NUMBER, j): value.name
+                  for i, enum in enumerate(file.enum_type) for j, value in enumerate(enum.value)
+                  if enum.name in ("Refusal", "PlanState")}
+        self.assertLessEqual({"Drain", *pb.Refusal.keys()}, set(names.values()))
+        self.assertEqual([name for path, name in names.items() if path not in described], [])
+
+    def test_proto_file_has_the_import_path_that_gos_generator_requires(self):
+        self.assertIn("/", pb.DESCRIPTOR.GetOptions().go_package)
 
     def test_reflection_describes_the_calls_to_callers_with_a_token(self):
         request = reflection.ServerReflectionRequest
