@@ -31,9 +31,25 @@ std::string WhyMoveContinues(const proto::StoredShard& shard) {
   return "";
 }
 
+// For a shard whose move continues as a repair. A server that has never started
+// repairs nothing, so its place goes back even to a server that has failed.
+ServerList PlacesWithoutUnstarted(const proto::StoredState& state,
+                                  const proto::StoredShard& shard) {
+  WHALE_CHECK(shard.placed_before_size() == shard.placed_size());
+  ServerList places = shard.placed();
+  for (int i = 0; i < places.size(); ++i) {
+    const uint32_t before = shard.placed_before(i);
+    if (!HasEverCome(state, places[i]) && HasEverCome(state, before) &&
+        !Contains(places, before)) {
+      places[i] = before;
+    }
+  }
+  return places;
+}
+
 // Adds the servers that get a replica back to `returned`.
-void MoveBack(proto::StoredShard* shard, std::set<uint32_t>* returned) {
-  const ServerList& before = shard->placed_before();
+void MoveBack(const ServerList& before, proto::StoredShard* shard,
+              std::set<uint32_t>* returned) {
   WHALE_CHECK(before.size() == shard->placed_size());
   for (uint32_t& server : *shard->mutable_fixed_chain()) {
     const auto place = std::ranges::find(shard->placed(), server);
@@ -76,6 +92,19 @@ void KeepInService(const std::set<uint32_t>& servers, proto::StoredState* state,
   }
 }
 
+// The id of such a server may be a typing error. If it stayed, later plans
+// would count on it, and wait for it without end.
+void RemoveUnstarted(proto::StoredState* state,
+                     std::vector<std::string>* lines) {
+  for (proto::StoredServer& server : *state->mutable_servers()) {
+    if (HasEverCome(server) || IsNeeded(*state, server.server_id())) continue;
+    server.set_plan(proto::SERVER_REMOVING);
+    lines->push_back(
+        absl::StrCat("server ", server.server_id(),
+                     " has never started, and leaves the cluster"));
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<std::string> PlanCancel(const proto::CancelPlanRequest&,
@@ -93,14 +122,21 @@ absl::StatusOr<std::string> PlanCancel(const proto::CancelPlanRequest&,
       }
       continue;
     }
+    const ServerList places = WhyMoveContinues(shard).empty()
+                                  ? shard.placed_before()
+                                  : PlacesWithoutUnstarted(*state, shard);
+    if (!std::ranges::equal(places, shard.placed())) {
+      MoveBack(places, &shard, &returned);
+      lines.push_back(absl::StrCat("shard ", shard.shard(),
+                                   " stays on servers ",
+                                   absl::StrJoin(shard.placed(), ", ")));
+    }
     if (std::string why = WhyMoveContinues(shard); !why.empty()) {
       continuing.push_back(std::move(why));
-      continue;
     }
-    MoveBack(&shard, &returned);
-    lines.push_back(absl::StrCat("shard ", shard.shard(), " stays on servers ",
-                                 absl::StrJoin(shard.placed(), ", ")));
   }
+  KeepInService(returned, state, &lines);
+  RemoveUnstarted(state, &lines);
   if (std::string other = OtherPlanText(*state); !other.empty()) {
     continuing.push_back(std::move(other));
   }
@@ -113,7 +149,6 @@ absl::StatusOr<std::string> PlanCancel(const proto::CancelPlanRequest&,
     return proto::Refuse(proto::REFUSAL_CANNOT_CANCEL,
                          absl::StrJoin(continuing, "; "));
   }
-  KeepInService(returned, state, &lines);
   lines.insert(lines.end(), continuing.begin(), continuing.end());
   return absl::StrJoin(lines, "\n");
 }

@@ -6,6 +6,8 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "control/core/change/chain_order.h"
 #include "control/core/plan/cancel.h"
 #include "control/core/plan/plans.h"
@@ -19,9 +21,12 @@
 namespace whale::control::controllers_test {
 namespace {
 
+using ::testing::ContainsRegex;
+using ::testing::Each;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
+using ::testing::Not;
 using ::testing::UnorderedElementsAre;
 using Reply = absl::StatusOr<proto::AdminReply>;
 
@@ -90,6 +95,29 @@ class Controllers : public ::testing::Test {
     for (const uint32_t id : {4, 5})
       ASSERT_TRUE(cluster_.Ask(PlanAddServer, Server(id)).ok());
     ASSERT_THAT(shard().placed(), UnorderedElementsAre(1, 2, 3));
+  }
+  // It has had a pool, and does not run.
+  void AddStoppedServer(uint32_t id) {
+    ASSERT_TRUE(cluster_.Ask(PlanAddServer, Server(id)).ok());
+    cluster_.AddServer(id);
+    cluster_.Rounds(5);
+    cluster_.Kill(id);
+    cluster_.Rounds(20);
+  }
+  Reply Replace(uint32_t id, uint32_t by) {
+    proto::ReplaceServerRequest request;
+    request.set_server_id(id);
+    request.set_by_server_id(by);
+    return Ask("ReplaceServer", PlanReplaceServer, request);
+  }
+  // The servers with their plans, and the places of all replicas.
+  std::string PlanText() const {
+    std::string text;
+    for (const proto::StoredServer& server : cluster_.stored().servers())
+      absl::StrAppend(&text, server.ShortDebugString(), "\n");
+    for (const proto::StoredShard& one : cluster_.stored().shards())
+      absl::StrAppend(&text, absl::StrJoin(one.placed(), ","), "\n");
+    return text;
   }
   proto::PlanProgress Progress(const proto::CheckPlanRequest& request) {
     return cluster_.core().CheckPlan(request, cluster_.now_ns).value();
@@ -183,10 +211,10 @@ TEST_F(Controllers, RequestThatNeedsNoChangeUsesItsEpochUp) {
 }
 
 TEST_F(Controllers, CancelRestoresPlacesChainAndService) {
-  AddAbsentServers();
   ASSERT_TRUE(Ask("SetChain", PlanChain, Chain({1, 3, 2})).ok());
   cluster_.Rounds(20);
   EXPECT_EQ(ReasonOf(Cancel()), proto::REFUSAL_NOTHING_TO_CANCEL);
+  AddAbsentServers();
   const Reply drain = Ask("Drain", PlanDrain, Server(3));
   ASSERT_TRUE(drain.ok()) << drain.status();
   EXPECT_THAT(drain->changed_chains(), ElementsAre(0));
@@ -205,8 +233,79 @@ TEST_F(Controllers, CancelRestoresPlacesChainAndService) {
   EXPECT_EQ(ReasonOf(Cancel()), proto::REFUSAL_NOTHING_TO_CANCEL);
 }
 
-TEST_F(Controllers, MoveThatRepairsAShardIsNotCanceled) {
+TEST_F(Controllers, CancelForgetsAMistypedReplacement) {
+  const std::string before = PlanText();
+  ASSERT_TRUE(Replace(2, 5).ok());
+  EXPECT_THAT(Cancel().value().message(),
+              HasSubstr("server 5 has never started, and leaves the cluster"));
+  EXPECT_EQ(PlanText(), before);
+  EXPECT_THAT(cluster_.Status().warnings(), Each(Not(HasSubstr("server 5"))));
+  EXPECT_EQ(ReasonOf(Ask("RemoveServer", PlanRemoveServer, Server(1))),
+            proto::REFUSAL_TOO_FEW_SERVERS);
+  EXPECT_EQ(ReasonOf(Cancel()), proto::REFUSAL_NOTHING_TO_CANCEL);
+
+  // The id can still be used on purpose.
+  ASSERT_TRUE(Replace(3, 5).ok());
+  cluster_.AddServer(5);
+  cluster_.Rounds(40);
+  EXPECT_THAT(shard().members(), UnorderedElementsAre(1, 2, 5));
+}
+
+// After the second failure, the shard does not serve.
+TEST_F(Controllers, CancelForgetsAMistypedReplacementOfADeadServer) {
+  const std::string before = PlanText();
+  for (const uint32_t dead : {2, 3}) {
+    cluster_.Kill(dead);
+    cluster_.Rounds(100);
+    ASSERT_TRUE(Replace(2, 5).ok());
+    ASSERT_TRUE(Cancel().ok());
+    EXPECT_EQ(PlanText(), before);
+  }
+  for (const uint32_t dead : {2, 3}) cluster_.Start(dead);
+  cluster_.Rounds(100);
+  EXPECT_THAT(shard().members(), UnorderedElementsAre(1, 2, 3));
+}
+
+TEST_F(Controllers, CancelForgetsOnlyAddedServersThatHaveNeverStarted) {
+  AddStoppedServer(6);
+  const std::string before = PlanText();
   AddAbsentServers();
+  ASSERT_TRUE(Cancel().ok());
+  EXPECT_EQ(PlanText(), before);
+
+  AddAbsentServers();
+  ASSERT_TRUE(Ask("Drain", PlanDrain, Server(3)).ok());
+  ASSERT_TRUE(Cancel().ok());
+  EXPECT_EQ(PlanText(), before);
+}
+
+TEST_F(Controllers, RepairContinuesBesideAMistypedReplacement) {
+  AddStoppedServer(4);
+  cluster_.Kill(3);
+  cluster_.Rounds(100);
+  ASSERT_TRUE(Replace(3, 4).ok());
+  const std::string before = PlanText();
+  ASSERT_TRUE(Replace(2, 5).ok());
+  EXPECT_THAT(Cancel().value().message(), HasSubstr("shard 0 keeps moving"));
+  EXPECT_EQ(PlanText(), before);
+}
+
+TEST_F(Controllers, EndOfMaintenanceSaysThatTheServerWasDrained) {
+  AddStoppedServer(4);
+  const auto end = [this] {
+    return Ask("EndMaintenance", PlanEndMaintenance, Server(4))
+        .value()
+        .message();
+  };
+  EXPECT_EQ(end(), "server 4 may lead shards");
+  ASSERT_TRUE(Ask("StartMaintenance", PlanStartMaintenance, Server(4)).ok());
+  ASSERT_TRUE(Ask("Drain", PlanDrain, Server(4)).ok());
+  EXPECT_THAT(end(), ContainsRegex("was drained.*whale admin add-server 4"));
+  EXPECT_THAT(cluster_.Status().in_maintenance(), IsEmpty());
+}
+
+TEST_F(Controllers, MoveThatRepairsAShardIsNotCanceled) {
+  AddStoppedServer(4);
   ASSERT_TRUE(Ask("MoveShard", PlanMoveShard, MoveOf(3, 4)).ok());
   cluster_.Kill(3);
   cluster_.Rounds(100);
@@ -229,7 +328,7 @@ TEST_F(Controllers, RefusalsDifferInTheirReasons) {
 }
 
 TEST_F(Controllers, MoveFromBeforeTheUpgradeIsNotDenied) {
-  AddAbsentServers();
+  AddStoppedServer(4);
   ASSERT_TRUE(Ask("MoveShard", PlanMoveShard, MoveOf(3, 4)).ok());
   proto::StoredState state = cluster_.stored();
   state.mutable_shards(0)->clear_placed_before();
