@@ -11,6 +11,7 @@
 #include "common/unit_text.h"
 #include "common/units.h"
 #include "control/core/state/workers.h"
+#include "logstore/pool_shares.h"
 
 namespace whale::control {
 namespace {
@@ -36,6 +37,16 @@ uint32_t UnusedId(const proto::StoredState& plan) {
     highest = std::max(highest, server.server_id());
   }
   return 1 + (WorkersOf(plan) == 1 ? highest : HostOfWorker(highest));
+}
+
+// A record never crosses the end of a segment, so large values leave gaps,
+// which a replica's capacity excludes. Returns true if those take a third of
+// the space. In segments of 8 MiB, only values of about 3 MiB or more cause
+// that.
+bool HasLargeGaps(const PlannedReplica& replica, uint64_t segment_bytes) {
+  return replica.slots >= logstore::kMinReplicaSlots &&
+         3 * replica.capacity_bytes <
+             2 * segment_bytes * (replica.slots - logstore::kReservedSlots);
 }
 
 }  // namespace
@@ -100,8 +111,10 @@ std::string CapacityAdvice(const proto::StoredState& plan,
                     "the shards can spare ",
                     NamedServers(full), " for a moment");
   }
-  // A record never crosses the end of a segment.
-  if (plan.segment_bytes() == 2 * kMaxValueBytes) {
+  if (plan.segment_bytes() == 2 * kMaxValueBytes &&
+      std::ranges::any_of(replicas, [&](const PlannedReplica& replica) {
+        return HasLargeGaps(replica, plan.segment_bytes());
+      })) {
     absl::StrAppend(
         &advice,
         ". Values of 4 MiB can use only half of the space: store them in parts "
