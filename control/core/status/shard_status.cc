@@ -105,6 +105,26 @@ proto::ShardEntry EntryFor(const ShardView& view) {
   return entry;
 }
 
+bool IsPausedAsPlanned(const ShardView& view) {
+  if (!view.cluster.store_trouble.empty() ||
+      !std::ranges::all_of(view.stored().members(),
+                           [&](uint32_t id) { return IsFit(view, id); })) {
+    return false;
+  }
+  // The child of a split has not taken over its keys yet.
+  if (view.serves()) return true;
+  // A member may report, and still never do its part.
+  const auto is_timely = [&](const ChangeProgress& progress) {
+    return !TookTooLong(view, progress.counted_until_ns);
+  };
+  if (const Change* change = view.change()) {
+    return change->is_planned && is_timely(change->progress);
+  }
+  const Activation& activation = view.state.activation;
+  return activation.is_planned && activation.progress &&
+         is_timely(*activation.progress);
+}
+
 std::string WhyFewerReplicas(const ShardView& view) {
   const auto has = static_cast<uint32_t>(view.stored().members_size());
   const uint32_t wanted = view.cluster.stored.replicas();

@@ -14,6 +14,10 @@ namespace whale::control {
 // The shard as the map has it.
 proto::ShardEntry EntryFor(const ShardView& view);
 
+// For a shard that the map has as not serving. Returns true if the cause is a
+// planned change that makes progress, and no member has failed.
+bool IsPausedAsPlanned(const ShardView& view);
+
 // Why the shard has fewer replicas than it should, and how far the servers are
 // that are copying it; empty: it has all.
 std::string WhyFewerReplicas(const ShardView& view);
