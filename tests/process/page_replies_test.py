@@ -1,6 +1,7 @@
 #!/usr/bin/python3 -B
 """The status and its page show what is unknown as unknown, put the gravest fact first, and
-give no advice that deletes data or stops a shard.
+give no advice that deletes data or stops a shard. The page tells a plan from a failure, and
+draws the way that values really take.
 
   page_replies_test.py WHALE
 """
@@ -10,6 +11,7 @@ import socket
 import sys
 import time
 import unittest
+from itertools import count, cycle
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
@@ -48,8 +50,8 @@ class PageRepliesTest(PageCase):
         self.cluster.tool("bench", "ycsb", "--phase", "load", "--value-bytes", 500_000,
                           "--records", 150, code=None)
 
-    def wait_for_keys(self, count):
-        wait_for(f"{count} keys", lambda: self.page.reply().get("live_keys") == count)
+    def wait_for_keys(self, keys):
+        wait_for(f"{keys} keys", lambda: self.page.reply().get("live_keys") == keys)
 
     def text(self):
         return self.cluster.tool("status").stdout.decode()
@@ -61,6 +63,99 @@ class PageRepliesTest(PageCase):
         for command in commands:
             self.cluster.tool(*shlex.split(command))
         return commands
+
+    def assert_calm_during(self, plans):
+        """Runs one plan after the other, until a reply has met the short pause of one."""
+        replies = []
+
+        def has_met_a_pause():
+            plan = self.children.launch(f"plan-{len(replies)}", *self.cluster.command_line(
+                "admin", *next(plans), "--wait", "--interval", "50ms"))
+            while plan.poll() is None:
+                replies.append(self.page.reply())
+            self.assertEqual(plan.returncode, 0)
+            return not all(reply["all_active"] for reply in replies)
+        wait_for("a reply during the pause", has_met_a_pause)
+        paused = [reply for reply in replies if not reply["all_active"]]
+        for view in self.page.views(*paused):
+            self.assertEqual((view["level"], view["warnings"]), ("wait", []), view)
+            self.assertRegex(view["line"], "^a planned change pauses shard")
+            self.assertFalse([chain for chain in view["chains"] if chain["troubled"]])
+        return self.page.views(paused[0])[0]
+
+    def test_new_chain_is_no_failure(self):
+        self.start(self.new_cluster(shards=1))
+        self.load()
+        self.page.view_with("none")
+        view = self.assert_calm_during(
+            ("set-chain", 0, chain) for chain in cycle(("3,1,2", "1,2,3")))
+        self.assertEqual((view["title"], view["cure"]),
+                         ("Shard 0 pauses as planned", "Nothing to do."))
+
+    def test_split_is_no_failure(self):
+        cluster = self.new_cluster(shards=2)
+        cluster.server_flags[-1] = "512MiB"
+        self.start(cluster)
+        self.load()
+        self.page.view_with("none")
+        view = self.assert_calm_during(("split", "--shards", shards) for shards in count(3))
+        self.assertRegex(view["title"], r"^Splitting to \d shards$")
+
+    def test_stopped_cluster_is_not_said_to_continue(self):
+        cluster = self.start(self.new_cluster(shards=1))
+        cluster.kill(COORDINATOR, *SERVERS)
+        view, = self.page.views(self.page.reply())
+        self.assertEqual(view["title"], "No connection to the coordinator")
+        self.assertRegex(view["text"], "^This page cannot know whether the servers run")
+
+    def test_small_and_large_values_take_their_own_ways(self):
+        cluster = self.start(self.new_cluster(shards=1))
+        cluster.tool("admin", "set-policy", "--by-value-max-bytes", "2KiB", "--wait")
+        replies = []
+
+        def drawn():
+            """For each replica, whether packets move in its link, and what its wire carries."""
+            replies.append(self.page.reply())
+            chain, = self.page.views(*replies)[-1]["chains"]
+            self.assertIn("up to 2 KiB go straight to every backup", chain["route"])
+            return [(one["link_flows"], one["carries"]) for one in chain["stations"]]
+
+        for value_bytes, tail in (20, (False, "values")), (100_000, (True, "metadata")):
+            load = cluster.spawn(f"load-{value_bytes}", "bench", "ycsb", "--workload", "w",
+                                 "--records", 10, "--value-bytes", value_bytes,
+                                 "--operations", 10 ** 9, "--rate", 50, "--quiet")
+            wait_for(f"the way of {value_bytes} bytes",
+                     lambda tail=tail: drawn() == [(True, ""), (True, ""), tail])
+            load.kill()
+        wait_for("rest", lambda: drawn() == 3 * [(False, "")])
+
+    def test_copies_that_are_left_are_counted(self):
+        cluster = self.start(self.new_cluster(shards=2))
+        cluster.tool("admin", "set-policy", "--min-replicas", 1, "--wait")
+        cluster.kill(3)
+        cluster.wait_until_served_by(1, 2)
+        view = self.page.view_with("server_unreachable")
+        self.assertEqual(view["line"],
+                         "degraded: every shard serves, but shards 0, 1 have only 2 of 3 replicas")
+        self.assertIn("with 2 copies of shards 0 and 1.", view["text"])
+        cluster.kill(2)
+        cluster.wait_until_served_by(1)
+        view = self.page.view_with("server_unreachable")
+        self.assertIn("only one copy of shards 0 and 1 is left, on server 1.", view["text"])
+
+    def test_memory_is_said_not_to_survive_a_power_loss(self):
+        cluster = self.new_cluster(shards=1)
+        cluster.domain = "shm"
+        self.start(cluster)
+        self.assertEqual(self.page.view_with("none")["risk"],
+                         "Servers 1, 2 and 3 may lose all data in a power loss.")
+
+    def test_large_values_alone_get_advice_on_their_size(self):
+        cluster = self.start(self.new_cluster(shards=1))
+        self.load()
+        self.assertNotIn("4 MiB", self.page.reply()["capacity"]["advice"])
+        cluster.tool("put", "large", "-", stdin=bytes(4 << 20))
+        wait_for("the advice", lambda: "Values of 4 MiB" in self.page.reply()["capacity"]["advice"])
 
     def test_restart_of_the_coordinator_shows_no_outage(self):
         cluster = self.start(self.new_cluster(shards=3))
@@ -255,6 +350,7 @@ class DiskRepliesTest(PageCase):
         cluster.coordinator_flags += ["--failover", "lease"]
         cluster.disks = {server: Disk() for server in SERVERS}
         self.start(cluster)
+        self.assertEqual(self.page.views(self.page.reply())[0]["risk"], "")
         cluster.spawn("load", "bench", "ycsb", "--workload", "w", "--records", 10,
                       "--operations", 10 ** 9, "--rate", 20, "--quiet")
         cluster.disks[3].state.sync_us = 150_000

@@ -75,7 +75,8 @@ serve 3
 expect "all is well" "All is well" "$TITLE"
 expect "three shards with their roles" \
   '^(primary mirror tail; ){2}primary mirror tail$' "$ROLES"
-expect "metadata goes from the primary to the tail" '^wire sends,wire passes,wire gets last$' \
+expect "memory does not survive a power loss" 'may lose all data in a power loss' "$(text_of verdict-risk)"
+expect "a wire goes from the primary to the tail" '^wire sends,wire passes,wire gets last$' \
   '[...document.querySelectorAll(".chain:first-child .wire")].filter((wire) => wire.offsetWidth)
      .map((wire) => wire.className).join()'
 "$whale" put key value --cluster "127.0.0.1:$port" >/dev/null || fail "cannot put"
@@ -94,6 +95,17 @@ expect "pointing at a server leaves its bar" '^true$' '((card, color) => {
    () => getComputedStyle(document.querySelector("#servers .gauge")).backgroundColor)'
 expect "servers show the measure of the headline" 'Fullest replica: [0-9]+ % live data' \
   "$(text_of servers)"
+
+# For each replica of shard 0, whether packets move in its link, and what moves in its wire.
+readonly MOVING='[...document.querySelectorAll(".chain:first-child .stations > li")].map((li) =>
+  li.querySelector(".link i").getAnimations().length + " " +
+  (li.querySelector(".wire").getAnimations().length ? li.querySelector(".wire").dataset.carries : "still")).join()'
+for way in "20 0 values" "100000 1 metadata"; do
+  start load "$whale" bench ycsb --workload w --records 100 --value-bytes "${way%% *}" --rate 100 \
+    --operations 1000000000 --quiet --cluster "127.0.0.1:$port"
+  expect "values of ${way%% *} bytes take their way" "^1 ,1 ,${way#* }\$" "$MOVING"
+  kill "${pids[load]}"
+done
 
 # The page's own modules, with the first status that a new page gets.
 first=$(driver POST /execute/async "$(jq -n --arg script '
@@ -228,6 +240,7 @@ expect "old data is marked at once" '^true$' '(() => {
 })()'
 kill -KILL "${pids[coordinator]}"
 expect "the coordinator is gone" "No connection" "$TITLE"
+expect "nothing is claimed of the servers" "cannot know whether the servers run" "$(text_of verdict-text)"
 start_coordinator --shards 3
 expect "the page connects again" "All is well" "$TITLE"
 

@@ -5,23 +5,31 @@ Needs Node.js. tests/process/page_test.sh checks in Chromium what is then drawn.
 import contextlib
 import http.client
 import json
+import time
 from pathlib import Path
 from typing import Any
 
 from support.processes import DEADLINE_SECONDS, http_get, run, wait_for
 
-MODULES = ("dom", "numbers", "rates", "units", "verdict")
+MODULES = ("chains", "dom", "numbers", "rates", "units", "verdict")
 SCRIPT = """
 import {readFileSync} from 'node:fs';
+import {chainsOf} from './chains.js';
 import {numbersOf} from './numbers.js';
 import {Rates} from './rates.js';
-import {explain, explainAbsence} from './verdict.js';
-console.log(JSON.stringify(JSON.parse(readFileSync(0, 'utf8')).map((reply) => !reply?.verdict ?
-    explainAbsence(reply) ?? {} : {
-      ...explain(reply),
-      numbers: reply.shards.length === 0 ? {} : Object.fromEntries(
-          numbersOf(reply, new Rates()).map(({label, amount}) => [label, amount ?? null])),
-    })));
+import {explain, explainAbsence, explainSilence} from './verdict.js';
+const rates = new Rates();
+console.log(JSON.stringify(JSON.parse(readFileSync(0, 'utf8')).map((reply) => {
+  if (reply && Object.keys(reply).length === 0) return explainSilence('');
+  if (!reply?.verdict) return explainAbsence(reply) ?? {};
+  rates.add(reply, reply.received_ms);
+  return {
+    ...explain(reply),
+    chains: chainsOf(reply, rates),
+    numbers: reply.shards.length === 0 ? {} : Object.fromEntries(
+        numbersOf(reply, new Rates()).map(({label, amount}) => [label, amount ?? null])),
+  };
+})));
 """
 
 
@@ -39,15 +47,17 @@ class Page:
         (self._directory / "show.js").write_text(SCRIPT)
 
     def reply(self) -> Any:
-        """The body of /status.json, also with an error. Empty if nobody replies."""
+        """The body of /status.json, also with an error, and the time of its arrival.
+        Empty if nobody replies."""
         connection = http.client.HTTPConnection("127.0.0.1", self._port, DEADLINE_SECONDS)
         with contextlib.closing(connection), contextlib.suppress(ConnectionError):
             connection.request("GET", "/status.json")
-            return json.load(connection.getresponse())
+            return json.load(connection.getresponse()) | {"received_ms": time.monotonic() * 1000}
         return {}
 
     def views(self, *replies: Any) -> Any:
-        """For each reply, the result of verdict.js, and the "numbers" by their labels."""
+        """For each reply, the result of verdict.js, the "numbers" by their labels, and the
+        "chains" as they are drawn after the replies so far."""
         return json.loads(run("node", self._directory / "show.js",
                               stdin=json.dumps(replies).encode()).stdout)
 

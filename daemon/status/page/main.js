@@ -9,7 +9,7 @@ import {Rates} from './rates.js';
 import {lightServers, showServers} from './servers.js';
 import {showChanges, showWatermarks} from './tables.js';
 import {bytes, capitalized, named, roughly} from './units.js';
-import {explain, explainAbsence} from './verdict.js';
+import {explain, explainAbsence, explainSilence} from './verdict.js';
 
 const INTERVAL_MS = 1000;
 const TIMEOUT_MS = 3000;
@@ -26,13 +26,14 @@ let cluster_uuid;
 let heard_at;
 let trouble;  // why the last request has failed; undefined: it has not
 
-function showVerdict({level, title, line = '', text, cure = '', link, warnings = []}) {
+function showVerdict({level, title, line = '', text, cure = '', risk = '', link, warnings = []}) {
   byId('verdict').className = level;
   setText(byId('verdict-mark'), MARKS[level]);
   setText(byId('verdict-title'), title);
   setText(byId('verdict-line'), line);
   setProse(byId('verdict-text'), text);
   setProse(byId('verdict-cure'), cure);
+  setText(byId('verdict-risk'), risk);
   byId('verdict-link').hidden = link === undefined;
   setAttribute(byId('verdict-link'), 'href', link ?? '');
   setText(byId('verdict-link'), link ?? '');
@@ -42,11 +43,6 @@ function showVerdict({level, title, line = '', text, cure = '', link, warnings =
              return {node, update: (warning) => setProse(node, warning)};
            });
   document.title = level === 'good' ? 'Whale' : `${title} · Whale`;
-}
-
-function showStory(status) {
-  const mirrors = status.shards[0].policy.mirrors;
-  byId('story-answer').hidden = mirrors === 0;
 }
 
 function showCapacity(capacity) {
@@ -81,7 +77,6 @@ function show(status) {
   for (const id of ['numbers', 'shards']) byId(id).hidden = !formed;
   byId('history').hidden = status.changes.length === 0;
   if (formed) {
-    showStory(status);
     showNumbers(byId('numbers'), status, rates);
     chains.update(status, rates);
     showWatermarks(byId('watermarks'), byId('watermark-rows'), status);
@@ -114,13 +109,7 @@ function showAge() {
     return;
   }
   setText(byId('live'), 'not connected');
-  showVerdict({
-    level: 'bad',
-    title: 'No connection to the coordinator',
-    text: `${trouble} ${age}`,
-    cure: 'Servers continue without a coordinator while nothing else fails. ' +
-        'Check that its process runs. This page connects again by itself.',
-  });
+  showVerdict(explainSilence(`${trouble} ${age}`));
 }
 
 // Returns {status} or {absence}, or else {failure}.

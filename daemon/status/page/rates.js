@@ -29,8 +29,7 @@ export class Rates {
       const primary = shard.replicas[0];
       const report = seen.servers.get(primary?.server);
       if (!report || primary.announced === undefined) continue;
-      seen.logs.set(shard.shard,
-                    {at: report.at, life: shard.epoch, end: primary.announced});
+      seen.logs.set(shard.shard, {...primary, at: report.at, life: primary.epoch});
     }
     for (const {id, commands, uptime_us} of status.gateways) {
       seen.gateways.set(id, {at: uptime_us / 1000, life: id, commands});
@@ -62,11 +61,11 @@ export class Rates {
     return READ.reduce((total, stage) => total + this.#mean(stage), 0);
   }
 
-  // Bytes per second that are appended to the log of a shard.
-  logGrowth(shard) {
+  // Growth per second of a field of a shard's primary, such as `announced`.
+  growth(shard, field) {
     const [first, last] = this.#ends('logs', shard, RATE_MS);
     if (!first) return undefined;
-    return Math.max(0, last.end - first.end) * 1000 / (last.at - first.at);
+    return Math.max(0, last[field] - first[field]) * 1000 / (last.at - first.at);
   }
 
   // Commands per second of a gateway.

@@ -49,6 +49,32 @@ function areAway(servers) {
       servers.length === 1 ? 'is' : 'are'} unreachable`;
 }
 
+// For a cluster in which every shard serves.
+function copiesLeft({shards}) {
+  const fewer = shards.filter((s) => s.replicas.length < s.placed.length);
+  if (fewer.length === 0) return 'All keys are served, and every shard has all its copies.';
+  const min = Math.min(...fewer.map((s) => s.replicas.length));
+  const worst = fewer.filter((s) => s.replicas.length === min);
+  const names = named('shard', worst.map((s) => s.shard));
+  if (min > 1) return `All keys are served, with ${min} copies of ${names}.`;
+  const holders = [...new Set(worst.map((s) => s.replicas[0].server))];
+  return `All keys are served, but only one copy of ${names} is left, on ${
+      named('server', holders)}. If that copy is lost, so are the newest writes.`;
+}
+
+function plannedPause(status, {shards, summary}) {
+  const reasons = shards.map((shard) => status.shards[shard].why_not);
+  return {
+    title: `${capitalized(named('shard', shards))} ${
+        shards.length === 1 ? 'pauses' : 'pause'} as planned`,
+    line: summary,
+    text: 'Clients wait, and continue by themselves.',
+    cure: 'Nothing to do.',
+    ...status.split && splitting(status),
+    warnings: status.warnings.filter((warning) => !reasons.some((why) => warning.endsWith(why))),
+  };
+}
+
 function paused(status, {servers: gone, advice}) {
   const shards = status.shards.filter((s) => !s.active);
   const verb = advice ? 'wait' : 'pause';
@@ -93,19 +119,16 @@ function sick(status, {servers: [server]}) {
                    `Server ${server} is slow`,
     text: `${capitalized(evidence)}. ${
         holds ? `Writes to ${named('shard', held)} wait for it.` :
-                'All keys are served, from fewer copies.'}`,
+                copiesLeft(status)}`,
     cure: 'Check its machine. It rejoins by itself when it has recovered. To ' +
         `move its replicas, run \`whale admin drain ${server}\`.`,
   };
 }
 
 function away(status, {servers: gone}) {
-  const fewer = status.shards.some((s) => s.replicas.length < s.placed.length);
   return {
     title: areAway(gone),
-    text: (fewer ? 'All keys are served, from fewer copies.' :
-                   'All keys are served, and every shard has all its copies.') +
-        evidenceAgainst(status, gone[0]),
+    text: copiesLeft(status) + evidenceAgainst(status, gone[0]),
     cure: 'Start its process, unless that restarts by itself. If its machine is ' +
         'lost, follow "Replace a lost host" in recovery.md, which keeps the id.',
   };
@@ -118,8 +141,7 @@ function catchingUp(status) {
     title: `${capitalized(named('server', servers))} ${
         servers.length === 1 ? 'is' : 'are'} catching up`,
     text: `Copied ${done}${
-        seconds > 0 ? `, about ${roughly(seconds)} left` : ''}. ` +
-        'All keys are served meanwhile.',
+        seconds > 0 ? `, about ${roughly(seconds)} left` : ''}. ${copiesLeft(status)}`,
     cure: 'Nothing to do.',
   };
 }
@@ -127,10 +149,10 @@ function catchingUp(status) {
 // No server has failed, or that would be the cause.
 function incomplete(status) {
   const awaited = [...new Set(status.moves.filter((m) => !m.leaving).map((m) => m.server))];
-  if (awaited.length === 0) return {title: 'Replicas are missing', text: '', cure: ''};
+  if (awaited.length === 0) return {title: 'Not all replicas are ready', text: copiesLeft(status)};
   return {
     title: `Planned replicas wait for ${named('server', awaited)}`,
-    text: 'All keys are served meanwhile.',
+    text: copiesLeft(status),
     cure: '',
   };
 }
@@ -152,7 +174,7 @@ function awayAndFull(status, {servers, shards, advice}) {
   return {
     title: `${areAway(servers)}, and ${named('shard', shards)} ${
         shards.length === 1 ? 'is' : 'are'} full`,
-    text: 'All keys are served, from fewer copies. Puts that need space are refused.' +
+    text: `${copiesLeft(status)} Puts that need space are refused.` +
         evidenceAgainst(status, servers[0]),
     cure: advice,
   };
@@ -217,6 +239,7 @@ function noticed({slow_replicas, lost_gateways, listed_gateways, backup, warning
 
 const BY_CAUSE = {
   forming,
+  planned_pause: plannedPause,
   shards_stopped: paused,
   values_missing: missing,
   pool_full: full,
@@ -243,26 +266,40 @@ const BY_CAUSE = {
 const CALM = {
   none: 'good',
   forming: 'wait',
+  planned_pause: 'wait',
   splitting: 'wait',
   catching_up: 'note',
   server_recovered: 'note',
 };
 
-// Returns {level, title, line, text, cure, warnings}; `level` is the style.
+// What a power loss would cost. The operator has chosen it, so it is no warning.
+function powerLoss({servers, shards}) {
+  const members = new Set(shards.flatMap((s) => s.replicas.map((r) => r.server)));
+  return [['process', 'all data'], ['interval', 'the last writes']].flatMap(([level, lost]) => {
+    const ids = servers.filter((s) => s.survives === level && members.has(s.server))
+                    .map((s) => s.server);
+    return ids.length === 0 ? [] : `${capitalized(named('server', ids))} may lose ${
+        lost} in a power loss.`;
+  }).join(' ');
+}
+
+// Returns {level, title, line, text, cure, risk, warnings}; `level` is the style.
 export function explain(status) {
   const {level, cause, summary, advice} = status.verdict;
   const words = BY_CAUSE[cause] ?? titled(capitalized(level));
   return {
     level: CALM[cause] ?? (level === 'unavailable' ? 'bad' : 'warn'),
     line: `${level}: ${summary}`,
+    risk: powerLoss(status),
     // The words above repeat a warning that ends in the verdict's advice.
     warnings: status.warnings.filter((warning) => !advice || !warning.endsWith(advice)),
     ...words(status, status.verdict),
   };
 }
 
-const SERVERS_CONTINUE = 'Servers and connected clients continue while nothing else fails. ' +
-    'New clients cannot connect.';
+const SERVERS_UNKNOWN = 'This page cannot know whether the servers run. If they do, connected ' +
+    'clients continue while nothing else fails.';
+const NO_LEADER = `${SERVERS_UNKNOWN} New clients cannot connect.`;
 
 const BY_STATE = {
   awaits_reports: () => ({
@@ -284,7 +321,7 @@ const BY_STATE = {
   store_fails: ({error}) => ({
     level: 'bad',
     title: 'This coordinator cannot use its configuration store',
-    text: `No coordinator can lead without the store. ${SERVERS_CONTINUE}`,
+    text: `No coordinator can lead without the store. ${NO_LEADER}`,
     cure: 'Start the members of etcd that are down, or repair the access to the store. ' +
         'A coordinator then leads again by itself.',
     warnings: [error],
@@ -292,7 +329,7 @@ const BY_STATE = {
   hangs: ({error}) => ({
     level: 'bad',
     title: 'The coordinator hangs',
-    text: SERVERS_CONTINUE,
+    text: NO_LEADER,
     cure: 'If this lasts, restart the coordinator.',
     warnings: [error],
   }),
@@ -302,4 +339,14 @@ const BY_STATE = {
 // reply is something else, such as the error of a proxy.
 export function explainAbsence(reply) {
   return Object.hasOwn(BY_STATE, reply?.state) ? BY_STATE[reply.state](reply) : undefined;
+}
+
+// The same when no coordinator replies. `details`: what else is known.
+export function explainSilence(details) {
+  return {
+    level: 'bad',
+    title: 'No connection to the coordinator',
+    text: `${SERVERS_UNKNOWN} ${details}`,
+    cure: 'Check that the coordinator and the servers run. This page connects again by itself.',
+  };
 }
