@@ -12,7 +12,9 @@
 //    replica that is no farther away than the primary. The client skips this
 //    route while it has over 128 KiB in flight (read_habits.h), or while the
 //    home takes more than twice as long to reply as the primary
-//    (reply_times.h).
+//    (reply_times.h). If the home confirms every read, leads no shard and saves
+//    no trip over the network, the client uses it only while the primary
+//    reports that it is saturated. Reads at one replica share confirmations.
 //
 // 3. All replicas (shared memory and RDMA only). A primary reports that it is
 //    saturated when it has a core to itself and has served 32 gets without
@@ -40,8 +42,12 @@
 // the client reads elsewhere for a few seconds. If it takes at most one and a
 // half times as long, the client keeps using the near replica.
 //
-// A replica on the client's own machine must confirm each read with the other
-// members. Over TCP, a busy client therefore treats that replica as neither
+// Where all replicas confirm each read, as in VMs, the near one is still the
+// quickest: its round trip to the farthest member is at most the client's round
+// trip to the primary plus the primary's to that member.
+//
+// Where replicas give vouchers, one on the client's own machine must still
+// confirm each read. Over TCP, a busy client therefore treats it as neither
 // near nor its home, and if it is the primary, reads at the nearest other
 // replica. It does so while its values have at most 32 KiB on average, or 1 KiB
 // if the other replicas are in other zones. For larger values, the confirmation

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "client/testing/core_fixture.h"
+#include "proto/load_hints.h"
 
 namespace whale::client::vouchers_test {
 namespace {
@@ -46,6 +47,8 @@ class VouchersTest : public CoreTest {
     reply.epoch = request.header.epoch;
     if (local_.contains(request.server)) {
       reply.detail = static_cast<uint32_t>(wire::NoVoucher::kSameKernel);
+    } else if (is_virtual_) {
+      reply.detail = static_cast<uint32_t>(wire::NoVoucher::kConfirmsAll);
     } else {
       reply.version = kVoucher;
       reply.lsn = kLengthNs;
@@ -84,6 +87,7 @@ class VouchersTest : public CoreTest {
   std::set<uint32_t> local_;
   std::string value_ = "value";
   bool grants_ = true;
+  bool is_virtual_ = false;
   int requests_ = 0;
   SentRequest asked_;
 };
@@ -190,6 +194,33 @@ TEST_F(VouchersTest, ClientAvoidsTheMemberOnItsKernel) {
       EXPECT_EQ(servers.size(), 1U) << local << " " << round_trip_ns;
       EXPECT_FALSE(servers.contains(local)) << local << " " << round_trip_ns;
     }
+  }
+}
+
+TEST_F(VouchersTest, ConfirmedReadsGoToThePrimaryUnlessItIsSaturated) {
+  fabric_.is_costly = is_virtual_ = true;
+  size_t homes = 0;
+  for (uint64_t seed = 1; seed <= 8; ++seed) {
+    Start({.seed = seed, .kernel = kKernel});
+    EXPECT_EQ(ServersOfLaterReads()[1], 100);
+    Submit({.key = "key"});
+    wire::Reply busy = {};
+    busy.epoch = 1;
+    busy.detail = wire::kBusyWithGets;
+    fabric_.Reply(TakeOne(), busy);
+    Run();
+    if (!ServersOfLaterReads().contains(1)) ++homes;
+  }
+  EXPECT_GT(homes, 0U);
+}
+
+TEST_F(VouchersTest, ConfirmedReadsStayInTheClientsZone) {
+  fabric_.is_costly = is_virtual_ = true;
+  for (const uint32_t near : {1, 2, 3}) {
+    Start();
+    for (const uint32_t id : {1, 2, 3})
+      fabric_.server(id).further_ns = id == near ? 0 : 2 * kMs;
+    EXPECT_EQ(ServersOfLaterReads()[near], 100) << near;
   }
 }
 
