@@ -133,6 +133,7 @@ absl::Status Cluster::AddServer(uint32_t id) {
           {.id = ServerId(id),
            .incarnation = Incarnation(id),
            .kernel = id,
+           .may_be_virtual = false,
            .busy_gets = options_.spreads_gets ? 0 : UINT32_MAX},
           server->fabric.get(), server->pool.get(), &clock_, server.get()));
   servers_.push_back(std::move(server));

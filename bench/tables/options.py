@@ -18,6 +18,7 @@ def rows(lab: Lab) -> Iterator[Row]:
     for title, start in {
             "`--shards 3`": partial(whale, shards=3),
             "`--shards 3 --primaries-on 1`": partial(whale, "--primaries-on", "1", shards=3),
+            "`--reads leased`": partial(whale, "--reads", "leased"),
             "`--reads confirmed`": partial(whale, "--reads", "confirmed"),
             "`--spin 0`": partial(whale, server_flags=("--spin", "0")),
             "no TLS": partial(Whale, lab, Conditions(tls=False)),

@@ -16,13 +16,13 @@ bool MayPair(const Connection* c) {
   return c != nullptr && c->trusted && c->riding.name != 0;
 }
 
+}  // namespace
+
 bool CanCarry(const Connection* c) {
   return c != nullptr && c->is_unsent && !c->is_blocked && !c->sent.empty() &&
          c->posted_bytes - c->sent.front().posted_before_bytes <=
              kMaxBytesBeforeRider;
 }
-
-}  // namespace
 
 void Riders::Pair(ConnectionId in, ConnectionId out) {
   Connection* const c = connections_->FindOpen(in);

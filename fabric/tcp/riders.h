@@ -18,6 +18,10 @@
 
 namespace whale::fabric::tcp {
 
+// Returns true if `c`, which may be null, has requests that wait for the next
+// flush, and few bytes in flight.
+bool CanCarry(const Connection* c);
+
 class Riders {
  public:
   Riders(Connections* connections, Sender* sender)

@@ -19,6 +19,7 @@ constexpr ConnectionId kClient{2};
 class BackupReadsTest : public BackupTest {
  protected:
   BackupReadsTest() {
+    peer_leases_.Begin({.members = {kBackup}, .reads = ReadPolicy::kLeased});
     gate_.set_has_one_clock(true);
     lease_.OnReportSent(1, 0);
     lease_.OnGrant(1, /*lease_ns=*/INT64_MAX / 2, 0);

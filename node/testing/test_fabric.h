@@ -12,10 +12,11 @@
 #include <vector>
 
 #include "fabric/fabric.h"
+#include "fabric/waiting_packets.h"
 
 namespace whale::node {
 
-class TestFabric final : public fabric::Fabric {
+class TestFabric final : public fabric::Fabric, public fabric::WaitingPackets {
  public:
   struct Posted {
     fabric::ConnectionId connection;
@@ -29,7 +30,9 @@ class TestFabric final : public fabric::Fabric {
   std::deque<Posted> posted;  // by connections that are not closed
   std::vector<Sent> sent;
   std::vector<fabric::ConnectionId> closed;
-  std::vector<fabric::ConnectionId> sending;  // whose peers' bytes arrive
+  std::vector<fabric::ConnectionId> sending;       // whose peers' bytes arrive
+  std::vector<fabric::ConnectionId> with_packets;  // see HasWaitingPacket
+  std::string_view fabric_name = "test";
   std::string lent;  // what Borrow shows of every grant; empty: it refuses
 
   // Takes the oldest request that `connection` posted.
@@ -53,7 +56,10 @@ class TestFabric final : public fabric::Fabric {
         [connection](const Posted& p) { return p.connection == connection; });
   }
 
-  std::string_view name() const override { return "test"; }
+  std::string_view name() const override { return fabric_name; }
+  bool HasWaitingPacket(fabric::ConnectionId connection) const override {
+    return std::ranges::contains(with_packets, connection);
+  }
   std::string address() const override { return "test"; }
   size_t max_connections() const override { return 1 << 20; }
   absl::StatusOr<fabric::RegionId> Register(const fabric::Memory&,

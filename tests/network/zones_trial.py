@@ -148,7 +148,7 @@ class ZonesTrial(unittest.TestCase):
             self.assertGreater(min(report["writes"], report["reads"]), 100)
 
     def test_leased_reads(self):
-        self.start()
+        self.start("--reads", "leased")
         self.verify(WHALE, WHALE, WHALE)
 
     def test_confirmed_reads(self):

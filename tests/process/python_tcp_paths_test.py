@@ -34,11 +34,12 @@ MAX_HEAP_MIB = 64 + 192
 
 
 class TcpPathsTest(unittest.TestCase):
-    def start(self, tls):
+    def start(self, *policy, tls):
         work = Path(self.enterContext(tempfile.TemporaryDirectory(dir=POOL_DIRECTORY)))
         cluster = self.cluster = self.enterContext(Cluster(WHALE, work, PORT))
         cluster.domain = "shm"
         cluster.use_tcp()
+        cluster.coordinator_flags += policy
         self.options = {"timeout": 120}
         if tls:
             access = work / "access"
@@ -73,7 +74,8 @@ class TcpPathsTest(unittest.TestCase):
         self.fail(f"no client reads at server {server}")
 
     def test_stopped_backup_fails_no_get_without_a_coordinator(self):
-        self.start(tls=True)
+        # Confirmed reads would wait for the stopped backup.
+        self.start("--reads", "leased", tls=True)
         self.connect().put("key", VALUE)
         backup = self.backups[0]
         reader = self.reader_at(backup)

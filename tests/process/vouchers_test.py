@@ -1,8 +1,9 @@
 #!/usr/bin/python3 -B
-"""Which reads a real cluster confirms, depending on the kernels of its processes.
+"""Which reads a real cluster confirms, depending on its policy and its machines.
 
   vouchers_test.py WHALE [unittest's arguments]
 """
+import re
 import sys
 import time
 import unittest
@@ -18,6 +19,7 @@ GETS = 200
 SILENT_ROUNDS = 15  # more than a gateway tolerates
 INVENTED = "0f0e7c0a-5d3b-4b52-9d0c-3f1a2b4c5d6e"
 EMULATED = "0f0e7c0a-5d3b-4b52-9d0c-7e577e577e57"
+IS_PHYSICAL = re.search(r"^flags\b(?!.* hypervisor)", Path("/proc/cpuinfo").read_text(), re.M)
 MOUNT_BOOT_ID = 'mount --bind "$0" /proc/sys/kernel/random/boot_id; exec "$@"'
 
 
@@ -33,10 +35,13 @@ class VouchersTest(TestCase):
     in_memory = True
     port = PORT + 1  # of the gateway that is asked
 
-    def start(self, kernels, *gateway_flags):
-        """`kernels`: by member, and of the gateway."""
+    def start(self, kernels, *gateway_flags, reads="leased", tcp=True):
+        """`kernels`: by member, and of the gateway. `reads`: None for the default."""
         self.cluster = self.new_cluster()
-        self.cluster.use_tcp()
+        if tcp:
+            self.cluster.use_tcp()
+        if reads:
+            self.cluster.coordinator_flags += ["--reads", reads]
         self.cluster.server_flags += ["--spin", "0"]
         self.cluster.kernels = kernels
         self.cluster.start()
@@ -60,6 +65,35 @@ class VouchersTest(TestCase):
     def await_unconfirmed_gets(self):
         wait_for("gets without confirmations", lambda: self.confirmed_gets() < GETS / 4)
 
+    def await_status(self, line):
+        wait_for(line, lambda: line in self.cluster.tool("status").stdout.decode().splitlines())
+
+    def test_by_default_a_vm_confirms_reads_until_the_operator_chooses_leases(self):
+        self.start({member: member for member in (COORDINATOR, *SERVERS)}, reads=None)
+        if IS_PHYSICAL:
+            self.await_status("reads: leased to other machines, because the host is physical")
+            self.await_unconfirmed_gets()
+            return
+        for _ in range(2):
+            self.await_status("reads: confirmed, because the machine may be virtual")
+            self.assertGreaterEqual(self.confirmed_gets(), GETS)
+            self.cluster.tool("admin", "set-policy", "--reads", "leased", "--wait")
+            self.await_status("reads: leased, because the policy is --reads leased")
+            self.await_unconfirmed_gets()
+            self.cluster.tool("admin", "set-policy", "--reads", "confirmed", "--wait")
+            self.await_status("reads: confirmed, because the policy is --reads confirmed")
+            self.cluster.tool("admin", "set-policy", "--reads", "auto", "--wait")
+
+    def test_by_default_one_boot_id_proves_nothing_over_tcp(self):
+        self.start({}, reads=None)
+        self.assertGreaterEqual(self.confirmed_gets(), GETS)
+
+    def test_by_default_servers_that_share_memory_trust_their_leases(self):
+        self.start({}, reads=None, tcp=False)
+        self.await_status(
+            "reads: leased, because all replicas and the coordinator share one machine")
+        self.await_unconfirmed_gets()
+
     def test_client_on_another_kernel_gets_vouchers(self):
         self.start({member: member for member in (COORDINATOR, *SERVERS)})
         self.await_unconfirmed_gets()
@@ -77,7 +111,7 @@ class VouchersTest(TestCase):
 
     def test_gateway_stays_ready_while_a_failover_waits_for_a_long_lease(self):
         self.start({member: member for member in (COORDINATOR, *SERVERS)},
-                   "--metrics-port", PORT + 2)
+                   "--metrics-port", PORT + 2, reads=None)
         self.cluster.tool("admin", "set-policy", "--lease", "60s", "--wait")
         self.cluster.wait_until_served_by(*SERVERS)
         wait_for("the first probe", is_ready)
@@ -91,7 +125,7 @@ class VouchersTest(TestCase):
 
     def test_gateway_stays_ready_beside_a_silent_member_of_two(self):
         self.start({member: member for member in (COORDINATOR, *SERVERS)},
-                   "--metrics-port", PORT + 2)
+                   "--metrics-port", PORT + 2, reads=None)
         self.cluster.tool("admin", "set-replicas", 2, "--wait")
         self.cluster.tool("admin", "set-policy", "--lease", "60s", "--wait")
         wait_for("the first probe", is_ready)

@@ -56,7 +56,7 @@ class YcsbTest(unittest.TestCase):
                           ("durability", "consistency", "any_replica")],
                          ["replicated", "stale", True])
         self.assertEqual([shard["policy"]["reads"] for shard in report["cluster"]["shards"]],
-                         2 * ["leased"])
+                         2 * ["auto"])
         load, phase = report["phases"]
         self.assertEqual((load["read_bytes"], load["written_bytes"]), (0, 50 * 300))
         self.assertLessEqual(load["start_unix_ms"], phase["series"][0]["unix_ms"])

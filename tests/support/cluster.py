@@ -214,7 +214,7 @@ class Cluster(_Commands):
         self.server_flags += ["--fabric", "tcp", "--fabric-listen", "127.0.0.1:0"]
 
     def use_own_kernels(self, servers: Iterable[int] = SERVERS) -> None:
-        """For members that stand for hosts. On one kernel, servers would trust their own leases."""
+        """For members that stand for hosts. On one kernel, servers give no vouchers."""
         self.kernels.update({member: member for member in (COORDINATOR, *servers)})
 
     def use_tls(self, access: Path) -> None:

@@ -31,7 +31,7 @@ std::map<std::string, std::string> FlagsOfPolicy(const proto::Policy& policy) {
           {"min-replicas", absl::StrCat(policy.min_replicas())},
           {"when-full", policy.evicts() ? "evict" : "refuse"},
           {"failover", policy.waits_for_lease() ? "lease" : "fast"},
-          {"reads", policy.confirms_reads() ? "confirmed" : "leased"},
+          {"reads", ReadPolicyName(ReadPolicyOf(policy))},
           {"syncs", policy.syncs_majority() ? "majority" : "all"},
           {"balance", policy.balances_load() ? "load" : "count"}};
 }

@@ -77,19 +77,23 @@ void AddFailover(Options* options, bool* waits_for_lease, const char* shown) {
       });
 }
 
-void AddReads(Options* options, bool* confirms_reads, const char* shown) {
+void AddReads(Options* options, ReadPolicy* reads, const char* shown) {
   options->Add(
-      "reads", "leased|confirmed", shown,
-      "how a replica proves that a linearizable read is current: by a "
-      "round trip to all other replicas for each read (confirmed), or "
-      "only if the clocks of two machines do not vouch for the read (leased)",
-      [confirms_reads](std::string_view text) -> absl::Status {
-        if (text != "leased" && text != "confirmed") {
-          return absl::InvalidArgumentError(
-              "it must be `leased` or `confirmed`");
+      "reads", "auto|leased|confirmed", shown,
+      "how a replica proves that a linearizable read is current: by a round "
+      "trip to all other replicas (confirmed), or by clocks where it can "
+      "(leased). With `leased`, a read can return an old value after a "
+      "hypervisor has paused VMs. With `auto`, replicas use clocks only on "
+      "physical hosts, or if the whole cluster shares one machine's memory",
+      [reads](std::string_view text) -> absl::Status {
+        using enum ReadPolicy;
+        for (const ReadPolicy named : {kAuto, kLeased, kConfirmed}) {
+          if (text != ReadPolicyName(named)) continue;
+          *reads = named;
+          return absl::OkStatus();
         }
-        *confirms_reads = text == "confirmed";
-        return absl::OkStatus();
+        return absl::InvalidArgumentError(
+            "it must be `auto`, `leased` or `confirmed`");
       });
 }
 
@@ -165,7 +169,7 @@ void AddFormationFlags(Options* options, control::ClusterOptions* cluster,
   AddMicroseconds(options, "lease", "2s", &cluster->lease_us,
                   "a server that is silent for this time is excluded");
   AddFailover(options, &cluster->waits_for_lease);
-  AddReads(options, &cluster->confirms_reads, "leased");
+  AddReads(options, &cluster->reads, "auto");
   AddSyncs(options, &cluster->syncs_majority, "all");
   options->Add("replace-after", "TIME|never", "never", kReplaceAfterHelp,
                [cluster](std::string_view text) -> absl::Status {
@@ -243,8 +247,9 @@ std::vector<std::string> FormationArguments(
   if (cluster.balances_load) {
     arguments.insert(arguments.end(), {"--balance", "load"});
   }
-  if (cluster.confirms_reads) {
-    arguments.insert(arguments.end(), {"--reads", "confirmed"});
+  if (cluster.reads != ReadPolicy::kAuto) {
+    arguments.insert(arguments.end(),
+                     {"--reads", ReadPolicyName(cluster.reads)});
   }
   if (cluster.syncs_majority) {
     arguments.insert(arguments.end(), {"--syncs", "majority"});

@@ -31,7 +31,8 @@ proto::Policy PolicyOf(const ClusterOptions& options, std::string_view fabric) {
   policy.set_copy_bytes_per_second(options.copy_bytes_per_second);
   policy.set_evicts(options.evicts);
   if (options.waits_for_lease) policy.set_waits_for_lease(true);
-  if (options.confirms_reads) policy.set_confirms_reads(true);
+  if (options.reads == ReadPolicy::kConfirmed) policy.set_confirms_reads(true);
+  if (options.reads == ReadPolicy::kLeased) policy.set_leases_reads(true);
   if (options.syncs_majority) policy.set_syncs_majority(true);
   policy.set_min_replicas(
       options.min_replicas.value_or(options.replicas >= 3 ? 2 : 1));
@@ -135,6 +136,9 @@ proto::Policy Completed(const proto::Policy& wanted,
   if (!policy.has_confirms_reads() && current.confirms_reads()) {
     policy.set_confirms_reads(true);
   }
+  if (!policy.has_leases_reads() && current.leases_reads()) {
+    policy.set_leases_reads(true);
+  }
   if (!policy.has_syncs_majority() && current.syncs_majority()) {
     policy.set_syncs_majority(true);
   }
@@ -179,7 +183,7 @@ std::vector<std::string> IgnoredPolicyFlags(const ClusterOptions& options,
        asked.copy_bytes_per_second() != stored.copy_bytes_per_second()},
       {"min-replicas", asked.min_replicas() != stored.min_replicas()},
       {"failover", asked.waits_for_lease() != stored.waits_for_lease()},
-      {"reads", asked.confirms_reads() != stored.confirms_reads()},
+      {"reads", options.reads != ReadPolicyOf(stored)},
       {"syncs", asked.syncs_majority() != stored.syncs_majority()},
       {"when-full", asked.evicts() != stored.evicts()}};
   std::vector<std::string> warnings;
@@ -228,6 +232,8 @@ absl::StatusOr<proto::Policy> Requested(const proto::SetPolicyRequest& request,
   if (!request.fields().empty()) {
     proto::Policy kept = Completed(current, state.policy());
     kept.set_confirms_reads(current.confirms_reads());
+    // Other policies stay without this field, which 0.21.0 does not know.
+    if (kept.leases_reads()) kept.set_leases_reads(current.leases_reads());
     kept.set_syncs_majority(current.syncs_majority());
     kept.set_waits_for_lease(current.waits_for_lease());
     WHALE_ASSIGN_OR_RETURN(policy, WithFieldsOf(request, std::move(kept)));

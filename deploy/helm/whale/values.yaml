@@ -27,7 +27,7 @@ replicas: 3
 # To get more shards later, use `whale admin split`.
 shards: null
 keyTags: null
-# `leased` or `confirmed`; see docs/guarantees.md. If it is unset, a new cluster gets `leased`,
+# `auto`, `leased` or `confirmed`; see docs/guarantees.md. If it is unset, a new cluster gets `auto`,
 # and an existing one keeps its own. To change it, first run `whale admin set-policy --reads`.
 reads: null
 # With `majority`, writes do not wait for the slowest disk; see docs/durability.md.
