@@ -18,12 +18,13 @@
 #include <vector>
 
 #include "fabric/fabric.h"
+#include "fabric/waiting_packets.h"
 #include "sim/costs.h"
 #include "sim/sim_network.h"
 
 namespace whale::sim {
 
-class SimFabric final : public fabric::Fabric {
+class SimFabric final : public fabric::Fabric, public fabric::WaitingPackets {
  public:
   // `memory`: the node's pool, if it has one; may be null. A node has one
   // fabric at a time.
@@ -87,6 +88,7 @@ class SimFabric final : public fabric::Fabric {
                   size_t length_bytes) override;
   bool AllowLongMessages(fabric::ConnectionId connection) override;
   bool HasRoomForLongMessage(fabric::ConnectionId connection) const override;
+  bool HasWaitingPacket(fabric::ConnectionId connection) const override;
   void FlushMessages() override;
   size_t Poll(std::span<fabric::Event> events) override;
   void Wait(int64_t deadline_ns) override;

@@ -156,6 +156,7 @@ TEST_P(DeafStopTest, ServerThatHearsNothingServesNoOldValue) {
   ClusterSetup setup = WithLongLease(1);
   setup.fast_failover = GetParam();
   setup.has_one_kernel = true;  // so that the server trusts its lease
+  setup.reads = ReadPolicy::kLeased;
   ASSERT_NO_FATAL_FAILURE(FormWhole(5, setup));
   Run(kLeaseNs + kSecond);
   checkers::History history;

@@ -1,5 +1,6 @@
 #include "sim/failover/paused_hosts.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -31,8 +32,16 @@ const proto::ShardEntry* EntryOfKey(Cluster* cluster, const std::string& key) {
 
 }  // namespace
 
+bool MayPauseAnySet(const ClusterSetup& setup) {
+  // A physical server gives vouchers, so no pause may stop its clock as well.
+  return setup.reads != ReadPolicy::kLeased &&
+         (setup.virtual_servers == kAllServers ||
+          (setup.virtual_servers != 0 && !setup.pauses_stop_clocks));
+}
+
 HostAim DrawHostAim(const ClusterSetup& setup, Prng& random) {
   using enum HostAim;
+  if (MayPauseAnySet(setup) && random.Chance(0.8)) return kAnySet;
   // If any pause of a server stops its clock, a pause of the reader's machine
   // could make that two machines, against which nothing is promised.
   return setup.pauses_stop_clocks
@@ -43,8 +52,8 @@ HostAim DrawHostAim(const ClusterSetup& setup, Prng& random) {
 
 const char* HostAimName(HostAim aim) {
   static constexpr const char* kNames[] = {
-      "aim-at-server", "aim-at-reader",   "aim-at-both",
-      "aim-at-reply",  "aim-at-callback", "aim-at-exclusion"};
+      "aim-at-server",   "aim-at-reader",    "aim-at-both",   "aim-at-reply",
+      "aim-at-callback", "aim-at-exclusion", "aim-at-any-set"};
   return kNames[static_cast<size_t>(aim)];
 }
 
@@ -125,6 +134,9 @@ void PausedHosts::Pause() {
   const auto lease_ns =
       static_cast<int64_t>(cluster_->setup().lease_us) * kMicrosecond;
   until_ns_ = world.now_ns() + 2 * lease_ns + kSecond;
+  servers_ = {server_};
+  clients_.clear();
+  if (aim_ == HostAim::kAnySet) return PauseAnySet();
   SetLinks(/*are_cut=*/true);
   if (aim_ == HostAim::kExclusion) {
     // Its last reports have arrived by then.
@@ -140,6 +152,37 @@ void PausedHosts::Pause() {
     cluster_->server(server_ - 1).PauseWithClockUntil(until_ns_);
   if (aim_ == HostAim::kReader || aim_ == HostAim::kBoth)
     reader.PauseWithClockUntil(until_ns_);
+  OverwriteOnceExcluded();
+}
+
+void PausedHosts::PauseAnySet() {
+  RareBranch<"fault: pause any set of machines">();
+  World& world = cluster_->world();
+  if (random_.Chance(0.2)) {
+    // It continues first, because nobody is excluded without it.
+    const int64_t pause_ns = world.Between(kMillisecond, kSecond);
+    SimClock* const clock = &cluster_->coordinator().clock();
+    clock->Stop();
+    world.After(pause_ns, [clock] { clock->Continue(); });
+    cluster_->coordinator().PauseUntil(world.now_ns() + pause_ns);
+    until_ns_ += pause_ns;
+  }
+  for (uint32_t other = 1; other <= cluster_->server_count(); ++other) {
+    if (other != server_ && random_.Chance(0.2)) servers_.push_back(other);
+  }
+  SetLinks(/*are_cut=*/true);
+  is_paused_ = true;
+  for (const uint32_t id : servers_) {
+    ServerNode& server = cluster_->server(id - 1);
+    cluster_->setup().IsVirtual(id) ? server.PauseWithClockUntil(until_ns_)
+                                    : server.PauseUntil(until_ns_);
+  }
+  for (size_t client = 0; client <= reader_; ++client) {
+    if (client == writer_ || !random_.Chance(client == reader_ ? 0.8 : 0.2))
+      continue;
+    clients_.push_back(client);
+    workload_->client(client).PauseWithClockUntil(until_ns_);
+  }
   OverwriteOnceExcluded();
 }
 
@@ -228,7 +271,10 @@ void PausedHosts::End() {
 
 void PausedHosts::Continue() {
   if (!std::exchange(is_paused_, false)) return;
-  if (aim_ != HostAim::kReader) cluster_->server(server_ - 1).Resume();
+  if (aim_ != HostAim::kReader) {
+    for (const uint32_t id : servers_) cluster_->server(id - 1).Resume();
+  }
+  for (const size_t client : clients_) workload_->client(client).Resume();
   workload_->client(reader_).Resume();
 }
 
@@ -241,13 +287,14 @@ void PausedHosts::SetLinks(bool are_cut) {
     }
   };
   set(workload_->client(reader_).node(), kCoordinatorNode);
-  set(server_, kCoordinatorNode);
+  for (const uint32_t id : servers_) set(id, kCoordinatorNode);
   if (aim_ == HostAim::kExclusion) {
     if (!are_cut) cluster_->set_report_filter(nullptr);
     return;
   }
   for (uint32_t other = 1; other <= cluster_->server_count(); ++other) {
-    if (other != server_) set(server_, other);
+    if (std::ranges::contains(servers_, other)) continue;
+    for (const uint32_t id : servers_) set(id, other);
   }
 }
 

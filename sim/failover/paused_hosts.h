@@ -1,5 +1,6 @@
 // A fault that is aimed at a busy reader: the server at which it reads is
-// excluded while the clock of one machine stands still. Once the key has a new
+// excluded while the clock of one machine stands still, or those of any set of
+// VMs do. Once the key has a new
 // value, all continue, and the reader reaches only that server. Or nobody
 // pauses, the server is taken for dead, and the coordinator's clock jumps at
 // the exclusion.
@@ -12,6 +13,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "common/prng.h"
 #include "sim/cluster.h"
@@ -30,7 +32,12 @@ enum class HostAim : uint8_t {
   kCallback,
   // The coordinator's clock jumps.
   kExclusion,
+  // The server's machine is paused together with any others. These servers
+  // still reach each other when they continue.
+  kAnySet,
 };
+// Returns true if reads must be right whichever VMs are paused together.
+bool MayPauseAnySet(const ClusterSetup& setup);
 HostAim DrawHostAim(const ClusterSetup& setup, Prng& random);
 const char* HostAimName(HostAim aim);
 
@@ -54,6 +61,7 @@ class PausedHosts {
   void GetAt(size_t client, uint32_t server);
   void StallBeforeVoucher();
   void Pause();
+  void PauseAnySet();
   void FeignDeath();
   bool IsExcluded() const;
   void Put(int64_t timeout_ns, std::function<void()> then);
@@ -78,6 +86,8 @@ class PausedHosts {
   std::string key_;
   uint32_t server_ = 0;
   size_t reader_ = 0;
+  std::vector<uint32_t> servers_;  // `server_`, and those that pause with it
+  std::vector<size_t> clients_;    // that pause with the reader
   bool are_links_cut_ = false;
   bool is_paused_ = false;
   int64_t until_ns_ = 0;  // then all continue, even without a new value

@@ -37,6 +37,7 @@ class LateWritesTest : public NetworkTest {
   void StartIdle(bool has_one_kernel = false) {
     ClusterSetup setup = Reordering();
     setup.has_one_kernel = has_one_kernel;
+    setup.reads = ReadPolicy::kLeased;
     setup.network.lost_packet_chance = 0;
     Start(setup);
     ASSERT_TRUE(Serves());

@@ -13,8 +13,7 @@ namespace whale::sim {
 // 300 ms, that gives the default of the SDK, 5 s.
 inline int64_t PageTimeoutNs(Cluster& cluster) {
   const ClusterSetup& setup = cluster.setup();
-  const int64_t round_trips =
-      setup.confirms_reads || !setup.has_one_kernel ? 15 : 1;
+  const int64_t round_trips = HasOwnLeases(setup) ? 1 : 15;
   return 500 * kMillisecond +
          round_trips * cluster.network().links().MaxRoundTripNs();
 }

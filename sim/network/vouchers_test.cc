@@ -1,5 +1,5 @@
-// Reads of the default policy in whole clusters: what they cost, and that one
-// wrong clock makes none of them stale.
+// Reads of the default policy in whole clusters: what they cost on physical
+// hosts, and which wrong clocks make none of them stale.
 #include <gtest/gtest.h>
 
 #include <cstdint>
@@ -95,18 +95,63 @@ TEST_F(VouchersTest, OneStoppedMachineFoolsNoReader) {
 
 // This is the limit of the promise. It also shows that IsFooled can be true.
 TEST_F(VouchersTest, TwoStoppedMachinesFoolOnlyReadsWithVouchers) {
-  for (const bool confirms : {false, true}) {
-    ClusterSetup setup = Usual();
-    setup.confirms_reads = confirms;
-    Start(setup);
-    EXPECT_EQ(IsFooled({.of_reader = true}), !confirms);
+  using enum ReadPolicy;
+  for (const ReadPolicy reads : {kAuto, kLeased, kConfirmed}) {
+    for (const uint32_t server : {1, 3}) {
+      ClusterSetup setup = Usual();
+      setup.reads = reads;
+      setup.virtual_servers = 1U << server;
+      Start(setup);
+      EXPECT_EQ(IsFooled({.server = server, .of_reader = true}),
+                reads == kLeased);
+    }
   }
+  ClusterSetup physical = Usual();
+  physical.reads = kConfirmed;
+  Start(physical);
+  EXPECT_FALSE(IsFooled({.of_reader = true}));
   Start(Usual());
   EXPECT_FALSE(IsFooled({.of_reader = true}, OperationType::kDelete));
 }
 
+TEST_F(VouchersTest, ClonedHostsTrustTheirBootIdOnlyIfReadsAreLeased) {
+  for (const ReadPolicy reads : {ReadPolicy::kAuto, ReadPolicy::kLeased}) {
+    for (const OperationType type :
+         {OperationType::kGet, OperationType::kDelete}) {
+      ClusterSetup setup = Usual();
+      setup.reads = reads;
+      setup.virtual_servers = kAllServers;
+      setup.has_cloned_hosts = true;
+      Start(setup);
+      EXPECT_EQ(IsFooled({}, type), reads == ReadPolicy::kLeased);
+    }
+  }
+}
+
+TEST_F(VouchersTest, OperatorChoosesLeasesInVmsAtTheLastVersion) {
+  ClusterSetup setup = Usual();
+  setup.virtual_servers = kAllServers;
+  setup.server_versions = kOnlyLastVersion;
+  Start(setup);
+  const ReadProbe probe(cluster_.get(), 1);
+  for (const bool leases : {true, false}) {
+    proto::Policy policy;
+    policy.set_leases_reads(leases);
+    ASSERT_TRUE(SetPolicy("leases_reads", policy));
+    Run(2 * kSecond);
+    const uint64_t waits = CountersOf(1).lease_waits;
+    Run(kSecond);
+    EXPECT_EQ(CountersOf(1).lease_waits == waits, leases);
+    EXPECT_EQ(ReportOf(1).read_proof(), leases ? proto::READS_LEASED_BY_POLICY
+                                               : proto::READS_CONFIRMED_IN_VM);
+  }
+  EXPECT_EQ(probe.stale_reads, 0U);
+}
+
 TEST_F(VouchersTest, MembersOnOneKernelDistrustItIfTheCoordinatorIsElsewhere) {
-  Start(Usual());
+  ClusterSetup setup = Usual();
+  setup.reads = ReadPolicy::kLeased;
+  Start(setup);
   cluster_->set_report_filter(
       [](proto::ServerReport* report) { report->set_kernel(1); });
   Run(2 * kSecond);
