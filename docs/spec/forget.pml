@@ -3,8 +3,8 @@
 
    The client sends write 1 in any epochs that it knows, and gives it up. Write 2
    then tells the replicas to forget write 1. Messages arrive late and in any
-   order. A new primary may know the sessions only from notes, which do not say
-   which numbers are forgotten. Write 1 takes effect at most once.
+   order. A new primary may know the sessions only from notes, which before
+   release 0.22.0 do not say which numbers are forgotten. Write 1 takes effect at most once.
 
    FORGOTTEN_IS_NEW breaks the rule that a primary refuses a forgotten number.
    ANY_EPOCH_SERVED breaks the rule that a primary accepts only messages of its
