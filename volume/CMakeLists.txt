@@ -6,7 +6,7 @@ whale_library(whale_volume_core
   DEPS whale_common absl::any_invocable absl::btree absl::flat_hash_map absl::flat_hash_set absl::function_ref
        absl::status absl::statusor absl::strings)
 whale_test(volume_core_tests
-  SOURCES core/formats_test.cc core/protocol_test.cc core/standby_test.cc core/thin_test.cc
+  SOURCES core/copies_test.cc core/formats_test.cc core/protocol_test.cc core/standby_test.cc core/thin_test.cc
   DEPS whale_volume_core)
 
 whale_test(volume_loans_test SOURCES core/loans_test.cc DEPS whale_volume_core)

@@ -3,6 +3,10 @@
 // compare or an unknown outcome the key is read. A higher generation there ends
 // the writer for good; otherwise it writes again.
 //
+// Copies of a writer that resume from one memory snapshot have one generation.
+// So a key of the writer's own generation ends it too, if the writer knows
+// neither its version nor its value.
+//
 // Requests are repeated until they succeed or the access fails. After that no
 // callback runs any more.
 //
@@ -56,7 +60,8 @@ class Access {
   void Update(std::string key, std::optional<uint64_t> known_version,
               Decide decide, UpdateDone done);
   // As Update, but gives up if the pool is full: then `done` gets kRefused.
-  void UpdateIfSpace(std::string key, std::optional<uint64_t> known_version,
+  // `known_version` may be 0 for a key that this generation has not written.
+  void UpdateIfSpace(std::string key, uint64_t known_version, bool reads_first,
                      Decide decide, UpdateDone done);
   // `done` gets nothing if the store cannot list.
   void List(const std::string& prefix, const std::string& cursor,
@@ -74,6 +79,7 @@ class Access {
   absl::Status LossError(std::string_view what) const;
   absl::Status LostHeadError() const;
   absl::Status FencedError() const;
+  absl::Status CopiedError() const;
 
   // OK until the access has failed.
   const absl::Status& status() const { return status_; }
@@ -92,6 +98,7 @@ class Access {
   // A Read if it has no `decide`.
   struct Job {
     std::string key;
+    std::optional<uint64_t> known_version;
     Decide decide;
     ReadDone read_done;
     UpdateDone update_done;
@@ -100,7 +107,7 @@ class Access {
   };
   using JobPtr = std::unique_ptr<Job>;
 
-  void StartUpdate(Job job, std::optional<uint64_t> known_version);
+  void StartUpdate(Job update, bool reads_first);
   void Get(JobPtr job);
   void OnRead(JobPtr job, Stored stored);
   void Try(JobPtr job, Stored* old, uint64_t version);
