@@ -31,11 +31,13 @@ std::string MakeSessionNote(ShardId shard, const SessionTable& sessions,
     value.push_back(request.value());
     value.push_back(lsn.value());
   });
-  return MakeNote(
-      shard, {.type = RecordType::kSessionNote, .session = session.value()},
-      floor,
-      {reinterpret_cast<const char*>(value.data()),
-       value.size() * sizeof(uint64_t)});
+  return MakeNote(shard,
+                  {.type = RecordType::kSessionNote,
+                   .session = session.value(),
+                   .request = sessions.OldestOf(session)},
+                  floor,
+                  {reinterpret_cast<const char*>(value.data()),
+                   value.size() * sizeof(uint64_t)});
 }
 
 std::string MakeAnswerNote(ShardId shard, Lsn outcome, std::string_view answer,
@@ -57,6 +59,9 @@ void TakeSessionNote(const RecordHeader& note, SessionTable* sessions) {
   uint64_t opened;
   std::memcpy(&opened, value.data(), sizeof(opened));
   sessions->Open(session, Lsn(opened));
+  // One copy of a client may have let the replicas forget an outcome for which
+  // another copy still asks. That retry must not count as a new request.
+  sessions->ForgetBelow(session, wire::NumberOf(note.request));
   for (size_t at = sizeof(opened); at < value.size();
        at += sizeof(NotedOutcome)) {
     NotedOutcome outcome;

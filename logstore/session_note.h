@@ -4,7 +4,8 @@
 //
 // Before the floor passes records, each replica writes a note of every session
 // for itself. All notes of one floor carry its LSN. A note holds what the
-// records below the floor say, and nothing that a cut could undo.
+// records below the floor say, and no outcome that a cut could undo. Its field
+// `request` has the oldest number that the replica has not forgotten, or 0.
 //
 // An answer note keeps the answer to one request of a session, if the request
 // has one and its client may still ask again. It names the request by the LSN

@@ -75,12 +75,20 @@ void SessionTable::Advance(Session& session, uint64_t request) const {
     // Below the window nothing has been forgotten yet: all requests so far
     // are smaller than `size`.
     session.outcomes.resize(wanted, 0);
+    session.stamps.resize(wanted, 0);
   }
   const uint64_t skipped = std::min(request - session.newest, wanted);
   for (uint64_t i = 0; i < skipped; ++i) {
     session.outcomes[(request - i) & (wanted - 1)] = 0;
   }
   session.newest = request;
+}
+
+void SessionTable::ForgetBelow(SessionId session, uint32_t oldest) {
+  Session* found = Find(session);
+  WHALE_CHECK(found != nullptr);
+  if (oldest > found->newest + 1) Advance(*found, oldest - 1);
+  found->oldest = std::max<uint64_t>(found->oldest, oldest);
 }
 
 void SessionTable::Undo(Lsn from) {
@@ -132,7 +140,8 @@ size_t SessionTable::memory_bytes() const {
   size_t bytes = sessions_.bucket_count() * sizeof(void*);
   for (const auto& [id, session] : sessions_) {
     bytes += sizeof(session) + 3 * sizeof(void*) +
-             session.outcomes.capacity() * sizeof(uint64_t);
+             session.outcomes.capacity() * sizeof(uint64_t) +
+             session.stamps.capacity() * sizeof(uint32_t);
   }
   return bytes;
 }

@@ -6,7 +6,8 @@
 // with session-open and session-end records and with every record that carries
 // a request. An outcome is the LSN of its record: the version of a put, the
 // tombstone's LSN of a delete. Per session the newest `window` requests are
-// kept, in an array by request number.
+// kept, in an array by request number. A request is only the retry of one that
+// has the same stamp, too (proto/copies.h).
 //
 // Thread-safety: none. Iteration order depends only on the calls made.
 #ifndef WHALE_LOGSTORE_SESSION_TABLE_H_
@@ -20,6 +21,7 @@
 #include <vector>
 
 #include "common/ids.h"
+#include "proto/copies.h"
 #include "proto/wire.h"
 
 namespace whale::logstore {
@@ -30,7 +32,9 @@ class SessionTable {
     kUnknownSession,  // never opened, or ended: refuse
     kNew,             // not carried out yet
     kDuplicate,       // carried out; `lsn` is the outcome
-    kTooOld,          // the client has its answer, or has given up
+    // The client has its answer or has given up, or a copy of the client has
+    // used the number.
+    kTooOld,
   };
   struct Found {
     Answer answer = Answer::kUnknownSession;
@@ -53,6 +57,12 @@ class SessionTable {
   // old: ignored. `unsettled`: as in wire::Request; what is older is forgotten.
   void Record(SessionId session, RequestNumber request, Lsn lsn,
               uint64_t unsettled = wire::kSessionWindow - 1);
+  // Requests with lower numbers are too old. REQUIRES for both: the table has
+  // the session.
+  uint32_t OldestOf(SessionId session) const {
+    return wire::NumberOf(Find(session)->oldest);
+  }
+  void ForgetBelow(SessionId session, uint32_t oldest);
 
   // A cut: what records at or above `from` did vanishes. What an outcome had
   // replaced is a window older and need not come back.
@@ -117,6 +127,7 @@ class SessionTable {
     // LSN of request r at r mod size, 0: not carried out. Grows with `newest`
     // up to the window; holds requests above newest - size only.
     std::vector<uint64_t> outcomes;
+    std::vector<uint32_t> stamps;  // of these requests
 
     bool ended() const { return ended_at != Lsn(); }
   };
@@ -151,13 +162,17 @@ class SessionTable {
     SessionId session, RequestNumber request) const {
   const Session* found = Find(session);
   if (found == nullptr || found->ended()) return {};
-  const uint64_t r = request.value();
+  const uint64_t r = wire::NumberOf(request.value());
   if (r > found->newest) return {.answer = Answer::kNew};
   if (r < found->oldest || found->newest - r >= window_) {
     return {.answer = Answer::kTooOld};
   }
-  const uint64_t lsn = found->outcomes[r & (found->outcomes.size() - 1)];
+  const uint64_t at = r & (found->outcomes.size() - 1);
+  const uint64_t lsn = found->outcomes[at];
   if (lsn == 0) return {.answer = Answer::kNew};
+  if (found->stamps[at] != wire::StampOf(request.value())) {
+    return {.answer = Answer::kTooOld};
+  }
   return {.answer = Answer::kDuplicate, .lsn = Lsn(lsn)};
 }
 
@@ -166,7 +181,7 @@ class SessionTable {
                                                         Lsn lsn,
                                                         uint64_t unsettled) {
   Session* found = Find(session);
-  const uint64_t r = request.value();
+  const uint64_t r = wire::NumberOf(request.value());
   if (found == nullptr || found->ended() || r == 0) return;
   if (r == found->newest + 1 && found->outcomes.size() == window_) {
     found->newest = r;
@@ -175,7 +190,9 @@ class SessionTable {
   } else if (found->newest - r >= window_) {
     return;
   }
-  found->outcomes[r & (found->outcomes.size() - 1)] = lsn.value();
+  const uint64_t at = r & (found->outcomes.size() - 1);
+  found->outcomes[at] = lsn.value();
+  found->stamps[at] = wire::StampOf(request.value());
   if (r > unsettled) found->oldest = std::max(found->oldest, r - unsettled);
 }
 
@@ -185,8 +202,10 @@ void SessionTable::VisitOutcomes(const Session& state, Visitor&& visit) {
   for (uint64_t i = std::min(size, state.newest); i-- > 0;) {
     const uint64_t request = state.newest - i;
     if (request < state.oldest) continue;
-    const uint64_t lsn = state.outcomes[request & (size - 1)];
-    if (lsn != 0) visit(RequestNumber(request), Lsn(lsn));
+    const uint64_t at = request & (size - 1);
+    if (state.outcomes[at] == 0) continue;
+    visit(RequestNumber(wire::Stamped(request, state.stamps[at])),
+          Lsn(state.outcomes[at]));
   }
 }
 

@@ -68,6 +68,28 @@ TEST(SessionTableTest, AnyRequestNumberIsHarmless) {
   EXPECT_EQ(table.Lookup(kSession, R(UINT64_MAX - 1)).answer, Answer::kNew);
 }
 
+TEST(SessionTableTest, RequestOfACopyIsNoRetry) {
+  SessionTable table;
+  table.Open(kSession, Lsn(10));
+  table.Record(kSession, R(wire::Stamped(1, 7)), Lsn(100));
+  EXPECT_EQ(table.Lookup(kSession, R(wire::Stamped(1, 7))).lsn, Lsn(100));
+  EXPECT_EQ(table.Lookup(kSession, R(wire::Stamped(1, 8))).answer,
+            Answer::kTooOld);
+  EXPECT_EQ(table.Lookup(kSession, R(wire::Stamped(2, 8))).answer,
+            Answer::kNew);
+}
+
+// The client then opens another session.
+TEST(SessionTableTest, NumbersThatOverflowAreRefused) {
+  SessionTable table;
+  table.Open(kSession, Lsn(10));
+  table.Record(kSession, R(UINT32_MAX), Lsn(100));
+  for (uint64_t beyond = 1; beyond <= wire::kSessionWindow; ++beyond) {
+    EXPECT_EQ(table.Lookup(kSession, R(UINT32_MAX + beyond)).answer,
+              Answer::kTooOld);
+  }
+}
+
 TEST(SessionTableTest, CutUndoesOutcomesAndSessions) {
   SessionTable table;
   table.Open(kSession, Lsn(10));
@@ -114,7 +136,7 @@ TEST(SessionTableTest, MemoryGrowsWithRequestsUpToTheWindow) {
   EXPECT_LE(table.memory_bytes(), empty + 64);
   for (uint64_t r = 4; r < 600; ++r) table.Record(kSession, R(r), Lsn(100 * r));
   const size_t full = table.memory_bytes();
-  EXPECT_LE(full, empty + 512 * 8);
+  EXPECT_LE(full, empty + 512 * 12);
   for (uint64_t r = 600; r < 9000; ++r) {
     table.Record(kSession, R(r), Lsn(100 * r));
   }

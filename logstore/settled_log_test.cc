@@ -196,6 +196,27 @@ TEST(SessionNoteTest, SaysWhatTheRecordsBelowTheFloorSay) {
             SessionTable::Answer::kNew);
 }
 
+TEST(SessionNoteTest, KeepsStampsAndWhatIsForgotten) {
+  SessionTable sessions;
+  const SessionId session(9);
+  const RequestNumber forgotten(wire::Stamped(1, 7));
+  const RequestNumber kept(wire::Stamped(2, 8));
+  sessions.Open(session, Lsn(100));
+  sessions.Record(session, forgotten, Lsn(200));
+  sessions.Record(session, kept, Lsn(400), /*unsettled=*/0);
+  for (const Lsn floor : {Lsn(300), Lsn(500)}) {
+    const std::string note =
+        MakeSessionNote(ShardId(0), sessions, session, floor);
+    SessionTable after;
+    TakeSessionNote(HeaderOf(note), &after);
+    EXPECT_EQ(after.Lookup(session, forgotten).answer,
+              SessionTable::Answer::kTooOld);
+    EXPECT_EQ(after.Lookup(session, kept).answer,
+              floor > Lsn(400) ? SessionTable::Answer::kDuplicate
+                               : SessionTable::Answer::kNew);
+  }
+}
+
 TEST(SessionNoteTest, SessionsThatDidNotExistBelowTheFloorHaveNone) {
   SessionTable sessions;
   sessions.Open(SessionId(1), Lsn(500));

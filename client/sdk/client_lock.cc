@@ -58,6 +58,8 @@ void ClientLock::Start(LockCall call, absl::Duration wait,
 
 void ClientLock::Submit(LockCall call, absl::Duration wait,
                         Core::Done done) const {
+  // Acquire would take the error for an outage, and wait for its end.
+  if (HasInheritedClients()) return done({.status = CheckNotForked()});
   auto& impl = ClientInternals::ImplOf(sdk());
   Keeper* const keeper =
       is_shared() && call == LockCall::kAcquire ? &sharing_->keeper() : nullptr;

@@ -2,15 +2,12 @@
 
 #include <unistd.h>
 
-#include <new>
-#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/time.h"
 #include "client/sdk/shared_by_name.h"
-#include "client/shared/forks.h"
 #include "control/rpc/token_source.h"
 
 namespace whale::client {
@@ -78,12 +75,6 @@ CoordinatorLink::CoordinatorLink(
 
 CoordinatorLink::~CoordinatorLink() {
   pool_->Leave(this);
-  if (HasInheritedClients()) {
-    // Only the parent has the refresher's thread, and ending the refresher here
-    // would cancel the parent's request on the socket that both now share.
-    std::ignore = new (std::nothrow) std::shared_ptr<Refresher>(refresher_);
-    return;  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): on purpose
-  }
   refresher_->Leave(id_);
 }
 

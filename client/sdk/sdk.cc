@@ -1,6 +1,7 @@
 // whale::Client on top of client::Core. sdk_impl.h names its other files.
 #include <memory>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -69,6 +70,9 @@ absl::StatusOr<std::unique_ptr<Client>> ClientInternals::Connect(
 Client::Client(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Client::~Client() {
   const client::NoCancel no_cancel;
+  // A forked child would close connections that its parent still uses, and wait
+  // for threads that only the parent has.
+  if (client::HasInheritedClients()) std::ignore = impl_.release();
   impl_.reset();
 }
 
@@ -165,6 +169,7 @@ void Client::ListKeysAsync(const ListOptions& options, ListDone done) {
 }
 
 absl::Status Client::WaitReplicated(absl::Duration timeout) {
+  WHALE_RETURN_IF_ERROR(client::CheckNotForked());
   const OperationResult result = impl_->Await([&](Impl::Done&& done) {
     impl_->core().Submit(MakeWaitReplicated(timeout), std::move(done));
   });
@@ -180,6 +185,7 @@ void Client::WaitReplicatedAsync(absl::Duration timeout, WaitDone done) {
 }
 
 absl::Status Client::Register(const Memory& memory) {
+  WHALE_RETURN_IF_ERROR(client::CheckNotForked());
   return impl_->current_core().Register(
       {.base = static_cast<std::byte*>(const_cast<void*>(memory.data)),
        .length_bytes = memory.bytes,
@@ -188,6 +194,7 @@ absl::Status Client::Register(const Memory& memory) {
 }
 
 absl::Status Client::Unregister(const void* data) {
+  WHALE_RETURN_IF_ERROR(client::CheckNotForked());
   return impl_->core().Unregister(data);
 }
 

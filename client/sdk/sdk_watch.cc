@@ -5,6 +5,7 @@
 
 #include "client/readers/watcher.h"
 #include "client/sdk/sdk_impl.h"
+#include "client/shared/forks.h"
 #include "client/shared/sharing.h"
 #include "common/status_macros.h"
 #include "whale/shared_client.h"
@@ -20,6 +21,8 @@ class Watch::State {
   explicit State(WatchOptions options) : options_(std::move(options)) {}
 
   void Start(Client* client, Done done) {
+    if (client::HasInheritedClients())
+      return done({.status = client::CheckNotForked()});
     if (watcher_ != nullptr && watcher_->is_running()) {
       done({.status = absl::FailedPreconditionError(
                 "the watch was started before; make a new one")});
@@ -32,6 +35,8 @@ class Watch::State {
   }
 
   void Wait(absl::Duration wait, Done done) {
+    if (client::HasInheritedClients())
+      return done({.status = client::CheckNotForked()});
     if (watcher_ == nullptr) {
       done({.status = absl::FailedPreconditionError(
                 "the watch has not begun; call Start first")});

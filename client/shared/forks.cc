@@ -8,17 +8,12 @@ namespace whale::client {
 namespace {
 
 std::atomic<int> open_clients = 0;
-std::atomic<bool> has_inherited_clients = false;
 
 void AfterFork() {
   if (open_clients > 0) has_inherited_clients = true;
 }
 
 }  // namespace
-
-bool HasInheritedClients() {
-  return has_inherited_clients.load(std::memory_order_relaxed);
-}
 
 OpenClient::OpenClient() {
   static const int once = pthread_atfork(nullptr, nullptr, AfterFork);

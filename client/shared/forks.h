@@ -7,13 +7,25 @@
 #ifndef WHALE_CLIENT_SHARED_FORKS_H_
 #define WHALE_CLIENT_SHARED_FORKS_H_
 
+#include <atomic>
+
+#include "absl/status/status.h"
+
 namespace whale::client {
 
 inline constexpr char kForkedMessage[] =
     "this process was forked while a client was open; close all clients before "
     "a fork, and open new ones after it";
 
-bool HasInheritedClients();
+// Only forks.cc sets it. It is here because each step of a client reads it.
+inline std::atomic<bool> has_inherited_clients = false;
+inline bool HasInheritedClients() {
+  return has_inherited_clients.load(std::memory_order_relaxed);
+}
+inline absl::Status CheckNotForked() {
+  return HasInheritedClients() ? absl::UnavailableError(kForkedMessage)
+                               : absl::OkStatus();
+}
 
 // While one exists, a child of this process has inherited clients.
 class OpenClient {

@@ -10,7 +10,12 @@ void CoreTest::StartCore(const CoreOptions& options) {
   core_ = nullptr;
   for (uint32_t id : {1, 2, 3})
     fabric_.AddServer(id, 100 + id, kCredits, kUuid);
-  core_ = std::make_unique<Core>(options, &fabric_, &clock_, &maps_);
+  // Tests can then name sessions and request numbers.
+  CoreOptions predictable = options;
+  if (options.fresh_bits == nullptr) {
+    predictable.fresh_bits = [] { return uint64_t{0}; };
+  }
+  core_ = std::make_unique<Core>(predictable, &fabric_, &clock_, &maps_);
 }
 
 proto::ClusterMap CoreTest::MakeMap(uint64_t version, uint64_t epoch,

@@ -21,6 +21,8 @@
 #include "sim/checkers/history.h"
 #include "tests/process/cluster_fixture.h"
 #include "tests/process/load.h"
+#include "whale/lock.h"
+#include "whale/scan.h"
 #include "whale/transaction.h"
 #include "whale/watch.h"
 
@@ -204,6 +206,50 @@ TEST(SharedClientTest, RepeatedCommitNeverSucceedsWithoutItsWork) {
   EXPECT_TRUE(transaction.Commit().value().versions.empty());
   EXPECT_EQ(client->Get("{a}1").value().value, "other");
   EXPECT_EQ(client->Get("{a}2").value().value, "new");
+}
+
+// Returns the number of calls that have not failed as they must in a child.
+int UseInChild(std::unique_ptr<Client> client, const absl::Status* inherited) {
+  int wrong = 0;
+  const auto check = [&wrong](const absl::Status& status) {
+    wrong += !absl::IsUnavailable(status) ||
+             !absl::StrContains(status.message(), "forked");
+  };
+  check(client->Put("large", std::string(200'000, 'c')).status());
+  check(client->Get("small").status());
+  const std::string_view keys[] = {"small", "large"};
+  const auto values = client->MultiGet(keys);
+  for (const auto& value : values.value()) check(value.status());
+  check(client->ListKeys({}).status());
+  check(client->Scan({}).status());
+  check(Lock(client.get(), "lock").Acquire());
+  check(Watch(client.get(), {}).Start());
+  client->GetAsync("small", {}, [&](const auto& got) { check(got.status()); });
+  while (client->in_flight() > 0) client->Poll(absl::Seconds(1));
+  check(*inherited);
+  return wrong;
+}
+
+TEST(SharedClientTest, ChildCannotUseOrDisturbAPlainClient) {
+  Cluster cluster({"--shards", "1"});
+  ASSERT_NO_FATAL_FAILURE(cluster.Start());
+  auto client = cluster.Connect();
+  ASSERT_TRUE(client->Put("small", "parent").ok());
+  const std::string large(200'000, 'p');
+  absl::Status put = absl::UnknownError("it has not ended");
+  client->PutAsync("large", large, {},
+                   [&put](const auto& result) { put = result.status(); });
+  const pid_t child = fork();
+  if (child == 0) {
+    alarm(60);
+    _exit(UseInChild(std::move(client), &put));
+  }
+  int status = -1;
+  waitpid(child, &status, 0);
+  EXPECT_EQ(status, 0);
+  while (client->in_flight() > 0) client->Poll(absl::Seconds(1));
+  EXPECT_EQ(put, absl::OkStatus());
+  EXPECT_EQ(client->Get("large").value().value, large);
 }
 
 TEST(SharedClientTest, ChildOfAPlainClientIsRefusedInsteadOfHanging) {

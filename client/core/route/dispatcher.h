@@ -61,6 +61,8 @@ class Dispatcher {
   // These end operations without a reply.
   void ExpireOperations();
   void ExpireAll();
+  // All but those of Sleep.
+  void FailAll(const absl::Status& why);
   void EndCanceled(const absl::flat_hash_set<const void*>& callers);
   void FailWithoutMap(const absl::Status& why);
   [[gnu::noinline]] void FailQueue(Link* link, const absl::Status& why);

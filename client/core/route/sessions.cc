@@ -56,7 +56,7 @@ void Sessions::OpenSession(Shard* shard) {
   if (!ticket_.exists()) return;
   const bool is_new = shard->session_state == Shard::Session::kNone;
   if (is_new) {
-    // Unique: numbers come again only after 2^24 sessions.
+    // The sender adds a random number to it.
     shard->session =
         wire::SessionOf(ticket_.pass().ticket.holder, ++shard->sessions_used);
     shard->window.Reset();
@@ -140,6 +140,7 @@ void Sessions::ReleaseNumber(PendingOperation* operation) {
   WHALE_DCHECK(operation->number != 0 && shard->writes_in_flight > 0);
   const uint64_t number = std::exchange(operation->number, 0);
   const uint64_t session = std::exchange(operation->session, 0);
+  operation->stamped = 0;
   --shard->writes_in_flight;
   if (session == shard->session) shard->window.Settle(number);
   if (!shard->turn.empty()) PumpTurn(shard);

@@ -48,6 +48,11 @@ class Env {
   int64_t NowNs() const { return clock_->NowNs(); }
 
   uint64_t Random() { return prng_.Next(); }
+  // Unlike those of Random, these differ between copies of the client.
+  uint64_t FreshBits() const {
+    return options_.fresh_bits != nullptr ? options_.fresh_bits()
+                                          : seeded_bits_.Next();
+  }
   // base, doubled with every failure, and between half and one and a half of
   // it.
   int64_t Jittered(int64_t base_ns, int64_t most_ns, uint32_t failures) {
@@ -64,6 +69,7 @@ class Env {
   const bool reads_at_home_ = has_costly_packets_ && !options_.primary_reads;
   int64_t now_ns_ = clock_->NowNs();
   Prng prng_{options_.seed};
+  mutable Prng seeded_bits_{~options_.seed};
 };
 
 }  // namespace whale::client

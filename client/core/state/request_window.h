@@ -44,6 +44,9 @@ class RequestWindow {
     IsUnsettled(number) = false;
     while (oldest_ < next_ && !IsUnsettled(oldest_)) ++oldest_;
   }
+  void SettleAll() {
+    while (oldest_ < next_) Settle(oldest_);
+  }
 
  private:
   bool& IsUnsettled(uint64_t number) {
