@@ -1,9 +1,10 @@
 // The rules of a lock: when to take, renew and drop its key, and until when its
 // holder may rely on it. All SDKs and the simulator run this core.
 //
-// A lock is a key with a TTL, whose value names one attempt of one owner. Each
-// renewal gives the key a new version, so the core renews and drops it by its
-// value. The version of the put that took it is the fencing token.
+// A lock is a key with a TTL, which the core renews and drops by its value. The
+// version of the put that took it is the fencing token. That put and each
+// renewal write a new random value. So if a holder is copied by a memory
+// snapshot, only the copy that renews first keeps the lock.
 //
 // Pure: no I/O, clock or random source. Thread-safety: none.
 #ifndef WHALE_CLIENT_LOCK_LOCK_CORE_H_
@@ -26,13 +27,14 @@ class LockCore {
   enum class Step {
     kTake,   // put owner() with the TTL, if the key is absent
     kLook,   // get the key
-    kRenew,  // set the TTL again, if the key has owner()
+    kRenew,  // put next_owner() with the TTL, if the key has owner()
     kDrop,   // delete the key, if it has owner()
   };
   struct Request {
     uint64_t id = 0;
     Step step = Step::kTake;
     int64_t sent_ns = 0;
+    bool is_unsure = false;  // an earlier renewal may have put next_owner()
   };
   struct Reply {
     absl::Status status = {};
@@ -62,7 +64,8 @@ class LockCore {
   void OnTime(int64_t now_ns);
 
   // Returns what to send now. Each request must get a reply, if only an error.
-  std::optional<Request> TakeRequest(int64_t now_ns);
+  // `fresh_bits`: see CoreOptions.
+  std::optional<Request> TakeRequest(int64_t now_ns, uint64_t fresh_bits);
   // When OnTime and TakeRequest are due.
   int64_t NextDeadlineNs() const;
 
@@ -72,6 +75,7 @@ class LockCore {
   // It waits for another holder, and wants OnMaybeFree.
   bool is_sleeping() const { return is_sleeping_; }
   const std::string& owner() const { return owner_; }
+  const std::string& next_owner() const { return next_owner_; }
   uint64_t token() const { return token_; }
   // No other core holds the lock before this time. 0 outside kHeld.
   int64_t valid_until_ns() const {
@@ -104,6 +108,7 @@ class LockCore {
   bool is_sleeping_ = false;
   int64_t give_up_ns_ = 0;  // of Acquire
   std::string owner_;
+  std::string next_owner_;    // empty unless a renewal may have put it
   bool may_own_key_ = false;  // it has `owner_`, or may still get it
   uint64_t token_ = 0;
   int64_t valid_until_ns_ = 0;

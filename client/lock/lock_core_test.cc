@@ -24,7 +24,7 @@ class LockCoreTest : public ::testing::Test {
     ASSERT_NE(core_.NextDeadlineNs(), INT64_MAX);
     now_ = std::max(now_, core_.NextDeadlineNs());
     const LockCore::Request request =
-        core_.TakeRequest(now_).value_or(LockCore::Request{});
+        core_.TakeRequest(now_, 0).value_or(LockCore::Request{});
     ASSERT_NE(request.id, 0U);
     EXPECT_EQ(request.step, step);
     id_ = request.id;
@@ -153,11 +153,69 @@ TEST_F(LockCoreTest, ReleaseReportsAKeyThatWentWhileItWasHeld) {
   }
 }
 
+TEST_F(LockCoreTest, RenewalWithAnUnknownOutcomeIsSettledByTheNextRequest) {
+  for (const Step next : {Step::kRenew, Step::kDrop}) {
+    if (core_.phase() != Phase::kHeld) Take();
+    const std::string old_value = core_.owner();
+    Exchange(Step::kRenew, unknown_);
+    const std::string new_value = core_.next_owner();
+    if (next == Step::kDrop) core_.Release(now_);
+    Expect(next);
+    EXPECT_EQ(core_.owner(), old_value);
+    Reply(unmet_);
+    Expect(next);
+    EXPECT_EQ(core_.owner(), new_value);
+    Reply(ok_);
+    EXPECT_EQ(core_.status(), ok_);
+  }
+  EXPECT_EQ(core_.phase(), Phase::kIdle);
+}
+
+// Lets the core send its next request to a key that has the value `key`.
+void Serve(LockCore* core, uint64_t fresh_bits, std::string* key) {
+  const int64_t now_ns = core->NextDeadlineNs();
+  const LockCore::Request request =
+      core->TakeRequest(now_ns, fresh_bits).value_or(LockCore::Request{});
+  const bool is_met =
+      *key == (request.step == Step::kTake ? "" : core->owner());
+  if (is_met)
+    *key = request.step == Step::kTake ? core->owner() : core->next_owner();
+  core->OnReply(
+      request.id,
+      {.status = is_met ? absl::OkStatus() : absl::FailedPreconditionError("")},
+      now_ns);
+}
+
+TEST_F(LockCoreTest, OnlyOneCopyOfAHolderKeepsTheLock) {
+  std::string key;
+  core_.Acquire(0, now_);
+  Serve(&core_, 100, &key);
+  LockCore copy = core_;
+  const size_t length = key.size();
+  Serve(&core_, 200, &key);
+  Serve(&copy, 300, &key);
+  Serve(&core_, 400, &key);
+  EXPECT_EQ(core_.phase(), Phase::kHeld);
+  EXPECT_EQ(copy.phase(), Phase::kLost);
+  EXPECT_EQ(key.size(), length);
+}
+
+TEST_F(LockCoreTest, CopyWithAnUnknownPutDropsOnlyItsOwnKey) {
+  core_.Acquire(0, now_);
+  LockCore copy = core_;
+  std::string key;
+  Serve(&copy, 100, &key);
+  Exchange(Step::kTake, unknown_);
+  Expect(Step::kDrop);
+  EXPECT_NE(core_.owner(), key);
+}
+
 TEST(LockMargins, CoverSlewingClocksAndLeaveTimeForAnOutage) {
   for (const int64_t ttl_s : {5, 6, 10, 30, 38, 3600, 315'360'000}) {
     LockCore core("me-", ttl_s * kSecond);
     core.Acquire(0, 0);
-    core.OnReply(core.TakeRequest(0).value_or(LockCore::Request{}).id, {}, 0);
+    core.OnReply(core.TakeRequest(0, 0).value_or(LockCore::Request{}).id, {},
+                 0);
     const auto ttl = static_cast<double>(ttl_s);
     const double held = static_cast<double>(core.valid_until_ns()) / 1e9;
     const double renewal = static_cast<double>(core.NextDeadlineNs()) / 1e9;
