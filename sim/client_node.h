@@ -60,6 +60,10 @@ class ClientNode final : public client::MapSource {
   }
   void Resume() { stepper_->Resume(); }
   void Wake() { stepper_->Wake(); }
+  bool has_ticket() const { return !ticket_.ticket().empty(); }
+  // As if this new node had resumed from a memory snapshot of `original`.
+  // REQUIRES: the original has a map and a ticket.
+  void BecomeCopyOf(const ClientNode& original);
 
   void RequestMap(uint64_t known_version) override;
   void RequestTicket(const proto::GetTicketRequest& request) override;
@@ -83,6 +87,7 @@ class ClientNode final : public client::MapSource {
   std::unique_ptr<client::Core> core_;
   std::unique_ptr<Stepper> stepper_;
   Diversion diversion_;
+  proto::TicketReply ticket_;  // the last one
 };
 
 }  // namespace whale::sim

@@ -22,6 +22,7 @@
 #include "sim/clock_faults.h"
 #include "sim/disks/old_pools.h"
 #include "sim/failover/absent_member.h"
+#include "sim/failover/client_copies.h"
 #include "sim/failover/false_alarms.h"
 #include "sim/failover/paused_hosts.h"
 #include "sim/final_operations.h"
@@ -86,6 +87,7 @@ class Run {
         std::make_unique<FalseAlarms>(cluster_.get(), workload_.get(), seed);
     paused_hosts_ =
         std::make_unique<PausedHosts>(cluster_.get(), workload_.get(), seed);
+    copies_ = std::make_unique<ClientCopies>(&world_, workload_.get(), seed);
     lister_ = std::make_unique<Lister>(cluster_.get(), workload_.get(),
                                        &history_, seed);
     follower_ = std::make_unique<Follower>(cluster_.get(), workload_.get(),
@@ -178,6 +180,7 @@ class Run {
   std::unique_ptr<FalseAlarms> false_alarms_;
   std::unique_ptr<PausedHosts> paused_hosts_;
   std::unique_ptr<Reorderer> reorderer_;
+  std::unique_ptr<ClientCopies> copies_;
   std::unique_ptr<Resizer> resizer_;
   std::unique_ptr<Routes> routes_;
   std::unique_ptr<SecondFaults> second_faults_;
@@ -443,6 +446,7 @@ bool Run::Safety() {
   if (options_.pauses_hosts) paused_hosts_->Start(options_.first_aim);
   if (options_.reorders_chains) reorderer_->Start();
   if (options_.resizes_from > 0) resizer_->Start(options_.resizes_from);
+  if (options_.copies_clients) copies_->Start(options_.safety_ns);
   if (options_.with_lister) lister_->Start();
   if (scanner_ != nullptr) scanner_->Start();
   if (options_.with_follower) follower_->Start();
@@ -469,6 +473,7 @@ bool Run::Safety() {
 bool Run::Heal() {
   workload_->Stop();
   updater_->Stop();
+  copies_->Stop();
   if (bank_ != nullptr) bank_->Stop();
   if (splitter_ != nullptr) splitter_->Stop();
   if (bulk_writer_ != nullptr) bulk_writer_->Stop();

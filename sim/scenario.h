@@ -49,6 +49,7 @@ struct ScenarioOptions {
   bool fills_pools = false;      // puts are refused until keys are deleted
   bool fails_links = false;      // see link_faults.h
   bool checks_progress = false;  // of writes, while a link has failed
+  bool copies_clients = false;   // see failover/client_copies.h
   bool jumps_clocks = false;     // see clock_faults.h
   bool false_alarms = false;     // see failover/false_alarms.h
   bool pauses_hosts = false;     // see failover/paused_hosts.h

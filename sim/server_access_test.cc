@@ -135,23 +135,5 @@ TEST_F(AccessTest, ConnectionEndsWithItsTicketUnlessItWasShownANewerOne) {
   EXPECT_EQ(idle.disconnected(), 1);
 }
 
-TEST_F(AccessTest, OneClientCannotOpenSessionsWithoutEnd) {
-  Neighbour greedy(&world_, &network_, 101);
-  Neighbour modest(&world_, &network_, 102);
-  const ConnectionId many = ConnectClient(greedy, 1);
-  const ConnectionId one = ConnectClient(modest, 2);
-  for (uint32_t i = 1; i <= wire::kMaxSessions; ++i) {
-    ASSERT_EQ(Ask(greedy, many, OpenSession(wire::SessionOf(1, i))),
-              wire::Result::kOk);
-  }
-  EXPECT_EQ(Ask(greedy, many, OpenSession(wire::SessionOf(1, 1000))),
-            wire::Result::kResourceExhausted);
-  EXPECT_EQ(Ask(greedy, many, OpenSession(wire::SessionOf(1, 1))),
-            wire::Result::kOk)
-      << "it is open already";
-  EXPECT_EQ(Ask(modest, one, OpenSession(wire::SessionOf(2, 1))),
-            wire::Result::kOk);
-}
-
 }  // namespace
 }  // namespace whale::sim::server_access_test

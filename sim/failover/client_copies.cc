@@ -1,0 +1,64 @@
+#include "sim/failover/client_copies.h"
+
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "common/rare_branch.h"
+#include "common/version.h"
+
+namespace whale::sim {
+namespace {
+
+constexpr int kSnapshotsOfClients = 4;
+constexpr int kCopiesOfSnapshot = 2;
+
+}  // namespace
+
+void ClientCopies::Start(int64_t duration_ns) {
+  for (int i = 0; i < kSnapshotsOfClients; ++i) {
+    world_->After(static_cast<int64_t>(random_.Below(duration_ns)),
+                  [this] { TakeSnapshot(); });
+  }
+}
+
+// A busy original soon lets the servers forget its outcomes. An earlier copy is
+// idle, so the outcomes that its copies meet are still there.
+void ClientCopies::TakeSnapshot() {
+  if (is_stopped_) return;
+  const size_t position = !copies_.empty() && random_.Chance(0.5)
+                              ? copies_[random_.Below(copies_.size())]
+                              : random_.Below(workload_->client_count());
+  ClientNode& original = workload_->client(position);
+  if (!original.has_ticket() ||
+      original.core()->map().cluster_version() < kVersion22) {
+    return;
+  }
+  RareBranch<"client: is copied">();
+  world_->Trace(absl::StrCat("node ", original.node(), " is copied"));
+  const size_t key = random_.Below(workload_->keys().size());
+  for (int i = 0; i < kCopiesOfSnapshot; ++i) {
+    const size_t copy = copies_.emplace_back(workload_->AddIdleClient(0));
+    workload_->client(copy).BecomeCopyOf(original);
+    const auto pause_ns = static_cast<int64_t>(
+        random_.Below((500 * kMillisecond) >> random_.Below(16)));
+    workload_->client(copy).PauseUntil(world_->now_ns() + pause_ns);
+    world_->After(pause_ns,
+                  [this, copy, key] { Put(copy, key, 1 + random_.Below(3)); });
+  }
+}
+
+void ClientCopies::Put(size_t position, size_t key, uint64_t count) {
+  if (is_stopped_ || count == 0) return;
+  const std::string name = absl::StrCat("copy", puts_++);
+  const std::string value = MakeValue(name, 16);
+  workload_->Submit(
+      position,
+      {.type = client::OperationType::kPut,
+       .key = workload_->keys()[key],
+       .value = value,
+       .timeout_ns = 2 * kSecond},
+      name, /*final_read=*/false,
+      [this, position, key, count](size_t) { Put(position, key, count - 1); });
+}
+
+}  // namespace whale::sim
