@@ -10,7 +10,10 @@
    A writer reads the key's version and writes on that condition, up to TRIES
    times. It may also repeat an old version, or never return. Timers end at any
    time, which covers the short hold of a first try and one that a retry has
-   prolonged. Commits take no time. Checked besides the order:
+   prolonged. Commits take no time. At any time, a reader's batch has a condition
+   on the key, which holds or fails, and writes only other keys. Checked besides
+   the order:
+   - only the loss of a writer of the key makes edits wait;
    - a writer that reads and writes within one hold wins;
    - a hold that ends by time is followed by a time without one;
    - no edit waits without a timer that will release it.
@@ -39,7 +42,7 @@ bit other_holds;
 bit is_others_loser; /* the editor's connection is a loser at some other key */
 bit is_at_other;     /* the waiting copies came from the second key's hold */
 #endif
-bit is_protected, owes_pause; /* only for the checks */
+bit is_protected, owes_pause, writer_has_lost; /* only for the checks */
 
 inline decide(number) {
   assert(number > decided);
@@ -135,6 +138,7 @@ inline choose_loser() {
 
 inline lose() {
   assert(!is_protected);
+  writer_has_lost = 1;
   if
   :: hold == NONE -> assert(!owes_pause); hold = HOLDS; choose_loser()
 #ifdef LOSER_REPLACED
@@ -149,7 +153,24 @@ inline win() {
 #ifndef WIN_FORGETS_EDITS
   release();
 #endif
-  hold = NONE; is_protected = 0; owes_pause = 0
+  hold = NONE; is_protected = 0; owes_pause = 0; writer_has_lost = 0
+}
+
+inline reader_loses() {
+#ifdef READER_BEGINS_HOLD
+  if
+  :: hold == NONE -> hold = HOLDS; choose_loser()
+  :: else
+  fi;
+#endif
+  assert(hold != HOLDS || writer_has_lost)
+}
+
+inline reader_wins() {
+#ifdef READER_ENDS_HOLD
+  release(); hold = NONE; owes_pause = 0;
+#endif
+  assert(hold == HOLDS || !is_protected)
 }
 
 active proctype primary() {
@@ -181,6 +202,8 @@ active proctype primary() {
       :: else -> lose()
       fi
     }
+  :: atomic { reader_loses() }
+  :: atomic { reader_wins() }
   :: atomic {
       hold == HOLDS -> release(); is_protected = 0; owes_pause = 1;
 #ifdef NO_PAUSE
