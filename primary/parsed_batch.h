@@ -5,11 +5,11 @@
 #ifndef WHALE_PRIMARY_PARSED_BATCH_H_
 #define WHALE_PRIMARY_PARSED_BATCH_H_
 
+#include <compare>
 #include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "common/ids.h"
@@ -27,26 +27,43 @@ class ParsedBatch {
   struct Member {
     Write write;
     uint64_t expiry = 0;  // for Ordering to fill in
+    // The rest is for sequences (write_sequence.h).
+    Member* previous = nullptr;  // the last earlier write of its key
+    bool has_expiry = false;     // `expiry` is filled in
+    bool is_dropped = false;
+    uint8_t record_flags = 0;
   };
 
   // Returns false if the batch is malformed, has a key of another shard, writes
-  // a key twice, or writes without a request number.
+  // a key twice without being a sequence, or writes without a request number.
   bool Parse(const Write& request, const replica::ShardKeys& keys);
   // Returns true if a split has taken one of its keys from the shard.
   bool has_moved() const { return has_moved_; }
 
   std::span<const Condition> conditions() const { return conditions_; }
   std::span<Member> members() { return members_; }
+  bool Writes(const Write& read) const;
   // In the log, with the head.
   uint64_t record_bytes() const { return record_bytes_; }
+  // Removes the dropped members, and counts the bytes of the others again.
+  void Compact();
 
  private:
-  bool WritesKeyTwice();
+  struct WrittenKey {
+    auto operator<=>(const WrittenKey&) const = default;
+
+    uint64_t hash = 0;
+    std::string_view key;
+    size_t member = 0;
+  };
+
+  // Returns true if some member has a previous one.
+  bool LinkWritesOfKeys();
 
   std::string copy_;  // of a request that lies in the client's memory
   std::vector<Condition> conditions_;
   std::vector<Member> members_;
-  std::vector<std::pair<uint64_t, std::string_view>> sorted_keys_;
+  std::vector<WrittenKey> sorted_keys_;
   uint64_t record_bytes_ = 0;
   bool has_moved_ = false;
 };

@@ -8,6 +8,13 @@
 // the log in their order, and each has its own LSN as its version. With
 // kCompareFailed, `version` is the index of the first failed condition.
 //
+// From cluster version 22 on, a batch with the flag kInOrder is a sequence. It
+// has only puts and increments, and may repeat keys. The primary carries them
+// out in their order, and stops at an increment that it cannot do or whose sum
+// does not fit into the reply. The reply has a varint for the number of entries
+// that have taken effect, and then the sum of each of their increments.
+// kCompareFailed: the first entry has stopped it.
+//
 // Thread-safety: pure functions.
 #ifndef WHALE_PROTO_BATCH_H_
 #define WHALE_PROTO_BATCH_H_
@@ -27,7 +34,24 @@ enum class EntryKind : uint8_t {
   kIfAbsentSince = 2,  // argument: a commit watermark
   kPut = 3,            // argument: as Request::lifetime_ms
   kDelete = 4,
+  kIncrement = 5,  // argument: the number to add; the key keeps its TTL
 };
+
+// In Request::flags of a kBatch. In other writes, this bit is kReturnOld, which
+// also means that the reply is stored with the record.
+inline constexpr uint8_t kInOrder = 128;
+// Sessions keep the reply for retries, as they keep an old value.
+inline constexpr size_t kMaxSequenceReplyBytes = kMaxOldValueBytes;
+
+// Each sum in the reply is this varint, which is short for small negative
+// numbers too.
+constexpr uint64_t ZigzagOf(int64_t sum) {
+  const uint64_t doubled = static_cast<uint64_t>(sum) << 1;
+  return sum < 0 ? ~doubled : doubled;
+}
+constexpr int64_t SumOfZigzag(uint64_t zigzag) {
+  return static_cast<int64_t>((zigzag & 1) != 0 ? ~(zigzag >> 1) : zigzag >> 1);
+}
 
 struct BatchEntry {
   EntryKind kind;
@@ -70,7 +94,8 @@ bool ForEachEntry(std::string_view batch, const Visitor& visit) {
     const size_t bytes = size_t{entry.key_bytes} + entry.value_bytes;
     counted_bytes += kBatchOverheadBytes + bytes;
     const bool is_bare =
-        (IsCondition(entry.kind) || entry.kind == EntryKind::kDelete) &&
+        (IsCondition(entry.kind) || entry.kind == EntryKind::kDelete ||
+         entry.kind == EntryKind::kIncrement) &&
         entry.value_bytes == 0 && entry.flags == 0;
     if ((entry.kind != EntryKind::kPut && !is_bare) || entry.key_bytes == 0 ||
         entry.key_bytes > kMaxKeyBytes || bytes > batch.size() ||

@@ -1,6 +1,8 @@
 #include "sim/bank.h"
 
 #include <algorithm>
+#include <optional>
+#include <ranges>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -8,14 +10,17 @@
 #include "common/hash.h"
 #include "common/integer_text.h"
 #include "common/placement.h"
+#include "common/version.h"
 #include "logstore/record.h"
+#include "proto/elements.h"
+#include "proto/snapshot.h"
 #include "whale/write_outcome.h"
 
 namespace whale::sim {
 namespace {
 
 constexpr size_t kBankAccounts = 5;
-constexpr size_t kTellers = 3;
+constexpr size_t kTellers = 3;  // and one that counts
 constexpr int64_t kMaxBankPauseNs = 25 * kMillisecond;
 constexpr uint64_t kMinFollowedBytes = 8 << 10;
 
@@ -41,19 +46,22 @@ void Bank::Start() {
   for (size_t i = 0; i <= kTellers; ++i) {
     clients_.push_back(cluster_->AddClient());
   }
-  transfers_.tellers.resize(kTellers);
+  transfers_.tellers.resize(kTellers + 1);
   followed_.resize(kBankAccounts);
   followed_lsn_ = cluster_->setup().segment_bytes;  // logs begin at segment 1
   followed_among_ = cluster_->setup().shards;
-  working_ = kTellers;
+  working_ = kTellers + 1;
   for (size_t teller = 0; teller < kTellers; ++teller) Transfer(teller);
   Audit(/*is_final=*/false);
   Follow(kMinFollowedBytes);
+  CountInOrder();
+  LookAtValues();
 }
 
 uint64_t Bank::acknowledged() const {
   uint64_t sum = 0;
-  for (const auto& teller : transfers_.tellers) sum += teller.acknowledged;
+  for (const auto& teller : transfers_.tellers | std::views::take(kTellers))
+    sum += teller.acknowledged;
   return sum;
 }
 
@@ -154,7 +162,7 @@ void Bank::Audit(bool is_final) {
   const auto reading = std::make_shared<Reading>();
   for (size_t i = 0; i < kBankAccounts; ++i)
     reading->keys.push_back(AccountKey(i));
-  for (size_t i = 0; is_final && i < kTellers; ++i) {
+  for (size_t i = 0; is_final && i <= kTellers; ++i) {
     reading->keys.push_back(TellerKey(i));
   }
   const auto again = [this, is_final] { Audit(is_final); };
@@ -168,7 +176,7 @@ void Bank::Audit(bool is_final) {
       Later(again);
       return;
     }
-    for (size_t i = 0; i < kTellers; ++i) {
+    for (size_t i = 0; i <= kTellers; ++i) {
       transfers_.tellers[i].final_count = numbers[kBankAccounts + i];
     }
     is_audited_ = true;
@@ -180,6 +188,123 @@ void Bank::Audit(bool is_final) {
       Send(clients_.back().get(), read->batch, take);
     }
   });
+}
+
+bool Bank::HasVersion22() const {
+  return clients_.back()->core()->map().cluster_version() >= kVersion22;
+}
+
+void Bank::CountInOrder() {
+  if (stopped_) {
+    --working_;
+    return;
+  }
+  const auto again = [this] { CountInOrder(); };
+  if (!HasVersion22()) return Later(again);
+  client::BatchRequest sequence(/*is_sequence=*/true);
+  sequence.Increment(TellerKey(kTellers), 2);
+  sequence.Write({.type = client::OperationType::kPut,
+                  .key = "{bank}note",
+                  .value = std::string(random_.Below(1500), '.')});
+  sequence.Increment(TellerKey(kTellers), -1);
+  clients_.back()->core()->SubmitBatch(
+      sequence, /*full_durability=*/false, kSecond,
+      [this, again, alive = alive_](const client::OperationResult& result) {
+        if (!*alive) return;
+        checkers::Transfers::Teller& teller = transfers_.tellers[kTellers];
+        if (result.status.ok()) {
+          checkers::Transfers::Sums got{.before = teller};
+          std::string_view reply = result.value;
+          uint64_t number = 0;
+          wire::TakeVarint(&reply, &number);
+          while (wire::TakeVarint(&reply, &number))
+            got.sums.push_back(wire::SumOfZigzag(number));
+          transfers_.sums.push_back(std::move(got));
+          ++teller.acknowledged;
+        } else if (WriteOutcomeOf(result.status) != WriteOutcome::kNotApplied) {
+          ++teller.unknown;
+        }
+        Later(again);
+      });
+  clients_.back()->Wake();
+}
+
+void Bank::TakeSnapshot(const client::SnapshotRequest& request,
+                        std::function<void(std::string_view bytes)> done,
+                        std::function<void()> again) {
+  ClientNode* const client = clients_.back().get();
+  client::ReadSnapshot(
+      [client, alive = alive_](const client::SnapshotRequest& page,
+                               client::Done&& on_page) {
+        if (!*alive) return;
+        client->core()->SubmitSnapshot(page, kSecond, std::move(on_page));
+        client->Wake();
+      },
+      request,
+      [this, done = std::move(done), again = std::move(again), alive = alive_,
+       bytes = std::string()](
+          const absl::StatusOr<client::SnapshotPart>& part) mutable {
+        if (!*alive) return false;
+        if (part.ok()) {
+          bytes.append(part->bytes);
+          if (part->rest_bytes > 0) return true;
+          done(bytes);
+        }
+        Later(again);
+        return false;
+      });
+}
+
+// It often names the accounts so many times that the request and the reply are
+// too long for a message. Each balance comes from another of these rounds.
+void Bank::LookAtValues() {
+  if (stopped_) return;
+  if (!HasVersion22()) return Later([this] { LookAtValues(); });
+  const size_t rounds = random_.Chance(0.3) ? 1 + random_.Below(100) : 1;
+  std::string names;
+  for (size_t i = 0; i < rounds * kBankAccounts; ++i)
+    wire::AppendName(AccountKey(i % kBankAccounts), /*wants_head=*/false,
+                     &names);
+  TakeSnapshot(
+      {.names = names},
+      [this, rounds](std::string_view bytes) {
+        std::vector<int64_t> accounts(kBankAccounts);
+        for (size_t i = 0; i < rounds * kBankAccounts; ++i) {
+          std::optional<client::ValueView> found;
+          if (!client::TakeSnapshotEntry(&bytes, &found)) {
+            accounts = {1};  // no checker accepts it
+            break;
+          }
+          const size_t account = i % kBankAccounts;
+          if (found && i / kBankAccounts == account * rounds / kBankAccounts)
+            accounts[account] = NumberInValue(found->value);
+        }
+        transfers_.snapshots.push_back({.accounts = std::move(accounts)});
+      },
+      [this] { LookAtNames(); });
+}
+
+void Bank::LookAtNames() {
+  if (stopped_) return;
+  const client::Core& core = *clients_.back()->core();
+  const std::string key = AccountKey(0);
+  const int64_t min_tellers = std::ranges::count_if(
+      transfers_.tellers,
+      [](const auto& teller) { return teller.acknowledged > 0; });
+  TakeSnapshot(
+      {.names = "{bank}",
+       .flags = wire::kOfPrefix,
+       .shard = core.placement().ShardOf(key, HashKey(key)).value(),
+       .shards = core.placement().shards},
+      [this, min_tellers](std::string_view bytes) {
+        checkers::Transfers::Names names{.min_tellers = min_tellers};
+        for (wire::Name name; !(name = wire::TakeName(&bytes)).key.empty();) {
+          names.accounts += name.key.starts_with("{bank}account") ? 1 : 0;
+          names.tellers += name.key.starts_with("{bank}teller") ? 1 : 0;
+        }
+        transfers_.names.push_back(names);
+      },
+      [this] { LookAtValues(); });
 }
 
 // Ends when the log was cleaned past it.

@@ -1,6 +1,7 @@
 // Clients that transfer amounts between the keys of one group in batches, and
-// others that look at all accounts: by reads that a batch confirms, and by the
-// shard's changes. An account of 0 is deleted, so keys come and go.
+// others that look at all accounts: by reads that a batch confirms, by
+// snapshots, and by the shard's changes. An account of 0 is deleted, so keys
+// come and go. The last teller only counts, by sequences.
 //
 // Thread-safety: none. Ownership: the cluster outlives it.
 #ifndef WHALE_SIM_BANK_H_
@@ -15,6 +16,7 @@
 #include <vector>
 
 #include "client/base/batch_request.h"
+#include "client/base/snapshot_reader.h"
 #include "common/prng.h"
 #include "sim/checkers/transfers.h"
 #include "sim/client_node.h"
@@ -62,6 +64,14 @@ class Bank {
   void Write(const std::string& key, int64_t number,
              client::BatchRequest* batch);
   void Audit(bool is_final);
+  bool HasVersion22() const;
+  void CountInOrder();
+  // `done` gets all bytes. Either way, `again` follows later.
+  void TakeSnapshot(const client::SnapshotRequest& request,
+                    std::function<void(std::string_view bytes)> done,
+                    std::function<void()> again);
+  void LookAtValues();
+  void LookAtNames();
   void Follow(uint64_t max_bytes);
 
   Cluster* const cluster_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "common/check.h"
 #include "common/printable.h"
 #include "common/units.h"
 #include "logstore/record.h"
@@ -36,8 +37,16 @@ void BatchRequest::Write(const Operation& operation) {
                          : ttl_ms;
   }
   Add(entry, operation.key, value);
+  if (is_sequence_) return;
   offsets_.push_back(sizeof(logstore::RecordHeader) + member_bytes_);
   member_bytes_ += logstore::RecordBytes(operation.key.size(), value.size());
+}
+
+void BatchRequest::Increment(std::string_view key, int64_t amount) {
+  WHALE_DCHECK(is_sequence_);
+  Add({.kind = wire::EntryKind::kIncrement,
+       .argument = static_cast<uint64_t>(amount)},
+      key, {});
 }
 
 void BatchRequest::Clear() {
@@ -71,7 +80,7 @@ absl::Status BatchRequest::status() const {
   return status_;
 }
 
-absl::Status CheckKeysOfBatch(std::string_view batch,
+absl::Status CheckKeysOfBatch(std::string_view batch, bool is_sequence,
                               const KeyPlacement& placement,
                               std::string_view* any_key) {
   std::string_view first;
@@ -81,7 +90,7 @@ absl::Status CheckKeysOfBatch(std::string_view batch,
                                 std::string_view key, std::string_view) {
     if (first.empty()) first = key;
     if (stranger.empty() && !placement.SameGroup(first, key)) stranger = key;
-    if (!wire::IsCondition(entry.kind)) written.push_back(key);
+    if (!is_sequence && !wire::IsCondition(entry.kind)) written.push_back(key);
   });
   *any_key = first;
   if (!stranger.empty()) {

@@ -62,6 +62,23 @@ void ClientInternals::Submit(Client& client, client::Operation operation,
   impl.current_core().Submit(operation, impl.Later(std::move(done)));
 }
 
+void ClientInternals::SubmitSnapshot(Client& client,
+                                     const client::SnapshotRequest& request,
+                                     client::Done&& done) {
+  Client::Impl& impl = *client.impl_;
+  impl.current_core().SubmitSnapshot(request, impl.timeout_ns(),
+                                     impl.Later(std::move(done)));
+}
+
+void ClientInternals::SubmitBatch(Client& client,
+                                  const client::BatchRequest& batch,
+                                  client::Done&& done) {
+  Client::Impl& impl = *client.impl_;
+  impl.current_core().SubmitBatch(batch, /*full_durability=*/false,
+                                  impl.timeout_ns(),
+                                  impl.Later(std::move(done)));
+}
+
 bool ClientInternals::UsesSockets(const Client& client) {
   return client.impl_->uses_sockets();
 }

@@ -45,6 +45,13 @@ class ClientInternals {
   static void Submit(Client& client, client::Operation operation,
                      client::Done&& done,
                      const std::optional<absl::Duration>& timeout = {});
+  // The same for a page of a snapshot, and for a batch without a result that
+  // the public calls could return.
+  static void SubmitSnapshot(Client& client,
+                             const client::SnapshotRequest& request,
+                             client::Done&& done);
+  static void SubmitBatch(Client& client, const client::BatchRequest& batch,
+                          client::Done&& done);
   static bool UsesSockets(const Client& client);
   // For a caller that watches the descriptor, level-triggered, and has not
   // found it readable: the next Poll need not ask the kernel again.

@@ -16,6 +16,24 @@ Verdict CheckTransfers(const Transfers& transfers, bool lost_writes) {
                            absl::StrJoin(accounts, ", "))};
     }
   }
+  // An account of 0 is deleted, and a single other one cannot add up to 0.
+  for (const auto& [accounts, tellers, min_tellers] : transfers.names) {
+    if (accounts == 1 || (tellers < min_tellers && !lost_writes)) {
+      return {absl::StrCat("a snapshot has the names of ", accounts,
+                           " accounts, and of ", tellers, " tellers although ",
+                           min_tellers, " had made a transfer")};
+    }
+  }
+  for (const auto& [sums, before] : transfers.sums) {
+    if (sums.size() != 2 || sums[0] != sums[1] + 1 ||
+        sums[1] > before.acknowledged + before.unknown + 1 ||
+        (sums[1] <= before.acknowledged && !lost_writes)) {
+      return {absl::StrCat("a sequence has the sums ",
+                           absl::StrJoin(sums, ", "), " after ",
+                           before.acknowledged, " acknowledged ones and ",
+                           before.unknown, " with an unknown outcome")};
+    }
+  }
   for (const Transfers::Teller& teller : transfers.tellers) {
     if (!teller.final_count) continue;
     const int64_t count = *teller.final_count;
