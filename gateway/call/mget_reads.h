@@ -1,5 +1,5 @@
-// Reads the values of an MGET without a draft, and replies with them in order.
-// Across groups, they are not of one moment.
+// Reads the values of an MGET across groups, and replies with them in order.
+// They are not of one moment.
 //
 // Thread-safety: none. Ownership: the call owns it, and uses it again.
 #ifndef WHALE_GATEWAY_CALL_MGET_READS_H_
@@ -31,9 +31,6 @@ class MGetReads final : public client::ReadSink {
   // Reads all arguments, and finishes or defers the call, later. Not on a
   // draft.
   static void Read(Call& call);
-  // The same, but only if the values are all short and of one moment.
-  // Otherwise `fallback` gets the call. REQUIRES: the cluster has one shard.
-  static void ReadAtomically(Call& call, void (*fallback)(Call&));
 
   void OnValue(uint32_t index, const client::ValueView& found) override;
   void OnAbsent(uint32_t index, const absl::Status& not_found,
@@ -50,10 +47,7 @@ class MGetReads final : public client::ReadSink {
   };
 
   bool has_stopped() const { return is_deferred_ || !error_.ok(); }
-  static MGetReads& Of(Call& call);
-  void Start(void (*fallback)(Call&));
-  void NotePlace(ReadPlace place);
-  bool IsOfOneMoment() const;
+  void Start();
   void Ask();
   // Returns false if the call has stopped, for this or another reason.
   bool Hold(Slot& slot, size_t bytes);
@@ -62,8 +56,6 @@ class MGetReads final : public client::ReadSink {
   void Finish();
 
   Call& call_;
-  void (*fallback_)(Call&) = nullptr;  // null: across groups
-  ReadPlace common_;                   // at which all replies so far are right
   bool is_deferred_ = false;
   absl::Status error_;
   std::vector<Slot> slots_;

@@ -10,7 +10,7 @@
 namespace whale::gateway {
 
 bool ReadSeries::Suits(const Command& command) {
-  return (command.flags & ~uint32_t{kOnString | kOnHeads}) == kReads &&
+  return (command.flags & ~uint32_t{kOnString | kOnHeads | kPlain}) == kReads &&
          command.keys.first != 0 && command.keys.first == command.keys.last;
 }
 

@@ -49,13 +49,13 @@ void RunIncrByFloat(Call& call) {
 }
 
 constexpr Command kCounters[] = {
-    {"incr", 2, kUpdating | kOnString, kOneKey, "string",
+    {"incr", 2, kUpdating | kOnString | kPlain, kOneKey, "string",
      "Adds one to a number", [](Call& call) { AddToCounter(call, 1); }},
-    {"decr", 2, kUpdating | kOnString, kOneKey, "string",
+    {"decr", 2, kUpdating | kOnString | kPlain, kOneKey, "string",
      "Takes one from a number", [](Call& call) { AddToCounter(call, -1); }},
-    {"incrby", 3, kUpdating | kOnString, kOneKey, "string", "Adds to a number",
-     &RunIncrBy},
-    {"decrby", 3, kUpdating | kOnString, kOneKey, "string",
+    {"incrby", 3, kUpdating | kOnString | kPlain, kOneKey, "string",
+     "Adds to a number", &RunIncrBy},
+    {"decrby", 3, kUpdating | kOnString | kPlain, kOneKey, "string",
      "Subtracts from a number", &RunDecrBy},
     {"incrbyfloat", 3, kRewrites | kOnString, kOneKey, "string",
      "Adds to a number with decimals", &RunIncrByFloat},

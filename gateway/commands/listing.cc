@@ -1,4 +1,5 @@
-// Commands on all keys. They go through the store's list page by page.
+// Commands on all keys. They go through the store's list page by page, and KEYS
+// through a snapshot of each shard.
 #include <algorithm>
 #include <cstdint>
 #include <functional>
@@ -20,6 +21,8 @@
 #include "gateway/protocol/numbers.h"
 #include "gateway/protocol/scan_cursor.h"
 #include "gateway/session/session.h"
+#include "gateway/store/database_keys.h"
+#include "proto/snapshot.h"
 
 namespace whale::gateway {
 namespace {
@@ -77,6 +80,54 @@ void WalkOnce(Call& call, const ListOptions& options, const PageTaker& take,
   };
   Walk(call, 0, {.cursor = ListCursorAt(shards * kScanCursorsPerShard - 1)},
        walk);
+}
+
+// Gives `own` the keys of one snapshot of each shard, from the request's on.
+// After a split or a failover, it begins again with a fresh copy of `take`.
+void WalkSnapshots(Call& call, const std::string& prefix, const PageTaker& take,
+                   client::SnapshotRequest request = {},
+                   PageTaker own = nullptr) {
+  ClusterStore& cluster = call.session().database()->cluster();
+  if (own == nullptr) {
+    call.KeepArguments();
+    own = take;
+    request.shards = cluster.placement().shards;
+    request.flags =
+        wire::kOfPrefix | (call.database() == 0 ? 0 : wire::kWithReserved);
+  }
+  // A prefix that no key can have is shortened, and `take` matches the keys.
+  const std::string stored =
+      StoredKey(call.database(), prefix).substr(0, kMaxKeyBytes);
+  request.names = stored;
+  cluster.Snapshot(request, [&call, prefix, take, request, own = std::move(own),
+                             bytes = std::string()](const auto& part) mutable {
+    if (absl::IsFailedPrecondition(part.status()) ||
+        absl::IsAborted(part.status())) {
+      call.owner().Drop(call);
+      WalkSnapshots(call, prefix, take);
+      return false;
+    }
+    if (!part.ok()) {
+      call.FinishWithError(part.status());
+      return false;
+    }
+    call.OnProgress();
+    // A page may end within a name.
+    std::string_view names = bytes.append(part->bytes);
+    const size_t skipped = call.database() == 0 ? 0 : kDatabasePrefixBytes;
+    KeyPage page;
+    for (wire::Name name; (name = wire::TakeName(&names)).key.size() >=
+                          std::max<size_t>(skipped, 1);)
+      page.keys.push_back({.key = std::string(name.key.substr(skipped))});
+    bytes.erase(0, bytes.size() - names.size());
+    const bool has_next_shard =
+        part->rest_bytes == 0 && ++request.shard < request.shards;
+    if (part->rest_bytes > 0 || has_next_shard) page.cursor = "more";
+    if (!own(page)) return false;
+    if (has_next_shard)
+      WalkSnapshots(call, prefix, take, request, std::move(own));
+    return !has_next_shard;
+  });
 }
 
 // The bytes with which every key of a pattern begins.
@@ -152,8 +203,11 @@ void StartSearch(Call& call, ListOptions options, const SearchOptions& search) {
         FinishWithKeys(call, search.is_scan ? cursor : std::nullopt, keys);
         return false;
       };
-  if (!search.is_scan) return WalkOnce(call, options, take);
-  Walk(call, call.database(), std::move(options), take);
+  if (search.is_scan || call.draft() != nullptr)
+    return Walk(call, call.database(), std::move(options), take);
+  if (!call.session().database()->cluster().has_version22())
+    return WalkOnce(call, options, take);
+  WalkSnapshots(call, options.prefix, take);
 }
 
 void ScanInScript(Call& call, const SearchOptions& search, uint64_t cursor,

@@ -1,5 +1,5 @@
-// Commands on several keys. Within a group they run on a draft. Across groups
-// each key is read or written by itself, so they are not atomic.
+// Commands on several keys. Within a group they are atomic, on a draft or as
+// plain calls. Across groups each key is read or written by itself.
 #include <algorithm>
 #include <cstdint>
 #include <memory>
@@ -301,13 +301,13 @@ constexpr Command kSeveralKeys[] = {
      "Deletes keys", &RunOnExisting, &FanOut<DeleteKeys>},
     {"unlink", -2, kWrites | kAtomic | kOnHeads, kOnlyKeys, "generic",
      "Deletes keys", &RunOnExisting, &FanOut<DeleteKeys>},
-    {"exists", -2, kReads | kAtomic | kOnHeads, kOnlyKeys, "generic",
+    {"exists", -2, kReads | kAtomic | kOnHeads | kPlain, kOnlyKeys, "generic",
      "Counts those of the keys that exist", &RunOnExisting, &CountAcrossGroups},
-    {"touch", -2, kReads | kAtomic | kOnHeads, kOnlyKeys, "generic",
+    {"touch", -2, kReads | kAtomic | kOnHeads | kPlain, kOnlyKeys, "generic",
      "Counts those of the keys that exist", &RunOnExisting, &CountAcrossGroups},
-    {"mget", -2, kReads | kAtomic, kOnlyKeys, "string",
+    {"mget", -2, kReads | kAtomic | kPlain, kOnlyKeys, "string",
      "Returns the values of keys", &RunMGet, &MGetReads::Read},
-    {"mset", -3, kWrites | kAtomic, kKeyValuePairs, "string",
+    {"mset", -3, kWrites | kAtomic | kPlain, kKeyValuePairs, "string",
      "Sets the values of keys", &RunMSet, &SetAcrossGroups},
     {"msetnx", -3, kWrites | kAtomic | kOnHeads, kKeyValuePairs, "string",
      "Sets the values of keys if none of them exists", &RunMSet,

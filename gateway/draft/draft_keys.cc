@@ -223,6 +223,8 @@ Batch DraftKeys::ToBatch(bool writes, bool as_written) const {
 
 // Steps take effect when the batch is decided. If they only read, the moment of
 // the last read will do: then one hot key that is read last spoils nothing.
+// Reads of one moment need no check even after a WATCH, since a watched key
+// that is unchanged later was unchanged then.
 void DraftKeys::AddChecksOfReads(Batch* batch) const {
   uint64_t first = UINT64_MAX;
   uint64_t last = 0;
@@ -233,8 +235,9 @@ void DraftKeys::AddChecksOfReads(Batch* batch) const {
     last = std::max(last, slot.watermark);
     needs_values |= slot.use > KeyUse::kPresence;
   }
-  const bool is_at_last_read = batch->mutations.empty() && watched_.empty() &&
-                               (needs_values || first == last);
+  const bool is_at_last_read =
+      batch->mutations.empty() &&
+      (first == last || (needs_values && watched_.empty()));
   for (const auto& [key, slot] : slots_) {
     if (slot.use == KeyUse::kNothing || !slot.read) continue;
     const uint64_t version = slot.read->version();

@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "gateway/call/mget_reads.h"
 #include "gateway/exec/edits.h"
+#include "gateway/exec/snapshot_reads.h"
 #include "gateway/protocol/command.h"
 
 namespace whale::gateway {
@@ -18,16 +18,13 @@ void Dispatch(Call& call) {
     if (std::cmp_equal(call.size(), 1 + command.keys.step)) {
       return command.across(call);
     }
-    // Reads that leave together are mostly of one moment, and a draft costs
-    // several times as much. Only a draft refuses too many keys.
-    if (command.across == &MGetReads::Read &&
-        call.owner().keyspace().placement().shards == 1 &&
-        call.size() <= kMaxKeysOfStep) {
-      return MGetReads::ReadAtomically(call, &RunAtomically);
-    }
     if (call.state().key_hashes.size() > 1 &&
         !call.owner().keyspace().has_groups()) {
       return RunAcrossGroups(call, kGroupsRefused);
+    }
+    if ((command.flags & (kPlain | kWrites)) == kPlain &&
+        SnapshotReads::TryAlone(call)) {
+      return;
     }
   }
   RunAtomically(call);

@@ -1,10 +1,5 @@
-// Chooses how a command runs, by its row in the table. There are three ways:
-//
-// - Direct: one request, which the store decides (Call::Read, Call::Write
-//   and edits.h).
-// - Atomic: on drafts, by the executor (exec/executor.h).
-// - Across groups: key by key, if the keys are of several groups or do not fit
-//   into a batch. The gateway counts this, and by default refuses it.
+// Chooses how a command runs by itself, by its row in the table of commands.
+// architecture.md, "Ways to run a command", lists all ways.
 //
 // Thread-safety: as the call.
 #ifndef WHALE_GATEWAY_EXEC_DISPATCH_H_

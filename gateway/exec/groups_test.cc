@@ -64,13 +64,14 @@ TEST_F(GroupsTest, WatchNoticesAnAbsentKeyThatCameAndWent) {
 TEST_F(GroupsTest, ScriptGetsItsUndeclaredKeysInOneRoundTrip) {
   Send(Encode(
       {"eval", "for i = 1, 100 do redis.call('incr', 'k' .. i) end", "0"}));
-  EXPECT_EQ(store_.in_flight(), 100U);
+  EXPECT_EQ(store_.in_flight(), 1U);
   EXPECT_EQ(Receive(), "$-1\r\n");
   EXPECT_EQ(store_.values.size(), 100U);
   EXPECT_EQ(store_.batches, 1);
 }
 
 TEST_F(GroupsTest, ScriptDoesNotReplyAnErrorFromReadsOfTwoMoments) {
+  store_.cluster_version = kVersion22 - 1;  // it has no snapshots
   Say("mset a 1 b 1");
   const char* const script =
       "assert(redis.call('get', 'a') == redis.call('get', 'b')) return 1";
@@ -303,7 +304,8 @@ TEST_F(GroupsTest, AboveTheLimitsOfABatchIsAsAcrossGroups) {
   EXPECT_EQ(Exec({"append a x", "append b x"}),
             "*2\r\n:2097153\r\n:2097153\r\n");
   std::vector<std::string> exists = {"exists", "a"};
-  for (size_t i = 0; i < kMaxKeysOfStep; ++i) exists.push_back(absl::StrCat(i));
+  for (size_t i = 0; i < wire::kMaxSnapshotNames; ++i)
+    exists.push_back(absl::StrCat(i));
   EXPECT_EQ(Do(exists), ":1\r\n");
   EXPECT_EQ(facts_.cross_group_commands, 3U);
 

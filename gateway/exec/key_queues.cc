@@ -39,6 +39,10 @@ std::unique_ptr<KeyQueue>* KeyQueues::LinkTo(std::string_view key,
   return link;
 }
 
+bool KeyQueues::Has(std::string_view key) {
+  return *LinkTo(key, Spread(HashKey(key))) != nullptr;
+}
+
 std::pair<KeyQueue*, bool> KeyQueues::OpenStored(std::string_view key,
                                                  uint64_t key_hash) {
   if (count_ == buckets_.size()) Rehash(2 * count_);
@@ -104,7 +108,7 @@ void KeyQueues::Join(Step& step) {
   } else if (step.is_pipeline && step.plan.may_write && !empty()) {
     // Pipelined SETs would otherwise spoil every try of a step that waits here.
     for (const auto& [key, use] : keys) {
-      if (*LinkTo(key, Spread(HashKey(key))) != nullptr) join(key);
+      if (Has(key)) join(key);
     }
   }
   for (const std::string& key : step.contended) {

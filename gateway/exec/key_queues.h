@@ -64,6 +64,8 @@ class KeyQueues {
   static bool IsNext(const Step& step, const Attempt* attempt);
 
   bool empty() const { return count_ == 0; }
+  // `key`: a stored one.
+  bool Has(std::string_view key);
   // The queues in which a call is not at work.
   std::vector<KeyQueue*> WithBacklog() const;
 

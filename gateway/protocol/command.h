@@ -42,6 +42,8 @@ enum CommandFlag : uint32_t {
   kAtomic = 1 << 12,
   // It needs only the heads of its keys, and none of their values.
   kOnHeads = 1 << 13,
+  // The primary can carry out some of its forms in order; see plain_calls.h.
+  kPlain = 1 << 14,
   kRewrites = kUpdating | kAtomic,
 };
 

@@ -56,11 +56,19 @@ void Reply::Simple(std::string_view text) { Line('+', text); }
 void Reply::Integer(int64_t value) { Line(':', value); }
 
 void Reply::Bulk(std::string_view bytes) {
-  Line('$', static_cast<int64_t>(bytes.size()));
-  // Otherwise the line's end would move the bytes again.
-  text_.reserve(text_.size() + bytes.size() + kLineEnd.size());
-  text_.append(bytes);
-  text_.append(kLineEnd);
+  constexpr size_t kMaxDigits = 10;
+  const size_t begin = text_.size();
+  const size_t max_bytes = 1 + kMaxDigits + bytes.size() + 2 * kLineEnd.size();
+  text_.resize_and_overwrite(begin + max_bytes, [&](char* text, size_t) {
+    char* out = text + begin;
+    *out++ = '$';
+    out = std::to_chars(out, out + kMaxDigits,
+                        static_cast<uint32_t>(bytes.size()))
+              .ptr;
+    out = std::ranges::copy(kLineEnd, out).out;
+    out += bytes.copy(out, bytes.size());
+    return std::ranges::copy(kLineEnd, out).out - text;
+  });
 }
 
 void Reply::Text(std::string_view text, std::string_view format) {

@@ -85,6 +85,7 @@ TEST_F(RunsTest, KeysThatARunHasSetAreNotRead) {
 }
 
 TEST_F(RunsTest, RunOfOverwritesKeepsTheLimitOnKeys) {
+  store_.cluster_version = kVersion22 - 1;  // plain writes form runs too
   Pipe(Repeat("mset a# v b# v c# v\n", 1000));
   EXPECT_EQ(store_.values.size(), 3000u);
   EXPECT_EQ(store_.batches, 2);
@@ -112,7 +113,7 @@ TEST_F(RunsTest, WatchesSeeLastWritesInOrderOrWithoutMergingAll) {
        {std::pair{true, "acb"}, {false, "cbacb"}}) {
     facts_.merges_writes = merges;
     NoteWrites();
-    Pipe("set c 1\nset b 1\nset a 1\nincr c\nincr b\n");
+    Pipe("set c 1\nset b 1\nset a 1\nincr c\nincr b\nget a\n");
     EXPECT_EQ(written_, written);
   }
 }
@@ -140,20 +141,38 @@ TEST_F(RunsTest, UnknownOutcomeIsThatOfAllWritesAndIsNotRepeated) {
   EXPECT_EQ(store_.batches, 1);
 }
 
-TEST_F(RunsTest, LargeValuesStayOutOfBatches) {
-  Do({"hset", "large", "f", std::string(100'000, 'v')});
-  store_.edit_requests = 0;
-  NoteWrites();
-  EXPECT_EQ(Pipe("incr a\nincr b\nhincrby large n 1\nincr c\nincr d\n" +
-                 Encode({"set", "s", std::string(100'000, 'v')}) + "incr a\n"),
-            ":1\r\n:1\r\n:1\r\n:1\r\n:1\r\n+OK\r\n:2\r\n");
-  EXPECT_EQ(written_, "abecdsa");
-  EXPECT_EQ(store_.batches, 2);
-  EXPECT_EQ(store_.edit_requests, 1);
-  // A script may use the key without declaring it.
-  EXPECT_EQ(
-      Pipe("incr a\neval \"return redis.call('hlen', 'large')\" 1 b\nincr a\n"),
-      ":3\r\n:2\r\n:4\r\n");
+TEST_F(RunsTest, CommandsOnALargeValueShareACommit) {
+  for (const size_t bytes : {50'000, 3'000'000}) {
+    Do({"hset", "large", "f", "v", "filler", std::string(bytes, 'v')});
+    for (const char* command : {"hget large f\n", "hincrby large n 1\n"}) {
+      EXPECT_THAT(Pipe(Repeat(absl::StrCat(command, "incr n#\n"), 300)),
+                  Not(HasSubstr("\n-")));
+      EXPECT_EQ(store_.batches, 1) << bytes << command;
+    }
+  }
+  Pipe(Repeat("get a\n" + Encode({"set", "s#", std::string(300'000, 'v')}), 3));
+  EXPECT_EQ(store_.batches, 1);
+}
+
+TEST_F(RunsTest, RunThatSavesLittleLeavesAHugeValueAtThePrimary) {
+  Do({"hset", "huge", "f", "v", "filler", std::string(3'000'000, 'v')});
+  store_.edit_requests = store_.selects = 0;
+  EXPECT_THAT(
+      Pipe(Repeat("hget huge f\n", 20) + Repeat("hincrby huge n 1\n", 9)),
+      EndsWith(":9\r\n"));
+  EXPECT_EQ(store_.batches, 0);
+  EXPECT_GT(store_.selects, 0);
+  EXPECT_GT(store_.edit_requests, 0);
+}
+
+TEST_F(RunsTest, RunIsShortenedIfItWouldFetchMuch) {
+  for (int i = 0; i < 40; ++i)
+    store_.values[absl::StrCat("k", i)] = {std::string(1'000'000, 'v'),
+                                           ++store_.last_version};
+  EXPECT_EQ(Pipe(Repeat("getrange k# 0 0\nincr n#\n", 40)),
+            Repeat("$1\r\nv\r\n:1\r\n", 40));
+  EXPECT_GE(store_.batches, 5);
+  EXPECT_LE(store_.batches, 10);
 }
 
 TEST_F(RunsTest, RunEndsEarlyIfItWritesMuch) {
@@ -168,12 +187,13 @@ TEST_F(RunsTest, CommandsOnAKeyThatNeverRestsRunAloneAfterEightLosses) {
   store_.before_write = [this](const std::string&) {
     store_.values["busy"].version = ++store_.last_version;
   };
-  EXPECT_EQ(Pipe("incr a\nincr b\nincr busy\nincr a\nincr b\n"),
-            ":1\r\n:1\r\n:1\r\n:2\r\n:2\r\n");
+  EXPECT_EQ(Pipe("incr a\nincr b\nappend busy 1\nincr a\nincr b\n"),
+            ":1\r\n:1\r\n:2\r\n:2\r\n:2\r\n");
   EXPECT_EQ(store_.batches, 8 + 2);
 }
 
 TEST_F(RunsTest, RunsThatWaitForACommonKeyShareABatch) {
+  store_.cluster_version = kVersion22 - 1;  // plain writes form runs too
   std::vector<std::string> pipelines(10);
   for (size_t i = 0; i < pipelines.size(); ++i)
     pipelines[i] = absl::StrCat("incr own", i, "\nincr n\n");
@@ -184,6 +204,7 @@ TEST_F(RunsTest, RunsThatWaitForACommonKeyShareABatch) {
 
 // The second run stops, and so leaves the attempt of the first.
 TEST_F(RunsTest, RunThatLeavesAnAttemptReleasesItsOtherKeys) {
+  store_.cluster_version = kVersion22 - 1;  // plain writes form runs too
   Arrive("incr n\nincr a\n");
   Session& stopped = Arrive("incr n\neval \"redis.call('flushall')\" 1 own\n");
   ASSERT_TRUE(store_.RunFirst() && store_.RunFirst() && store_.RunFirst());

@@ -74,66 +74,18 @@ TEST_F(ReadSeriesTest, WatermarksDoNotCountAfterASplit) {
   EXPECT_EQ(store_.gets, 3);
 }
 
-TEST_F(ReadSeriesTest, MGetReadsOnceUnlessItsValuesAreOfSeveralMoments) {
-  const auto mget_around = [this](const auto& change) {
-    store_.gets = store_.batches = 0;
-    Send("mget a b\n");
-    EXPECT_TRUE(store_.RunOne());
-    change();
-    return Receive();
-  };
-  EXPECT_EQ(mget_around([this] { Change("other", "3"); }),
-            "*2\r\n$1\r\n1\r\n$1\r\n2\r\n");
-  EXPECT_EQ(store_.gets + store_.batches, 2);
-  EXPECT_EQ(mget_around([this] {
-              Change("a", "3");
-              Change("b", "3");
-            }),
-            "*2\r\n$1\r\n3\r\n$1\r\n3\r\n");
-  EXPECT_EQ(mget_around([this] {
-              store_.values.clear();
-              ++store_.last_version;
-            }),
-            "*2\r\n$-1\r\n$-1\r\n");
-  EXPECT_EQ(stats().hits.value(), 4u);
-  EXPECT_EQ(stats().misses.value(), 2u);
-  facts_.refuses_cross_group = true;
-  EXPECT_THAT(mget_around([this] { store_.groups = {.shards = 2}; }),
-              testing::StartsWith("-CROSSSLOT"));
-}
-
-TEST_F(ReadSeriesTest, LongMGetIsOfOneMomentAndStopsReadingInVain) {
-  constexpr int kKeys = 4 * kMaxKeysInFlight;
-  std::vector<std::string> mget = {"mget"};
-  for (int i = 0; i < kKeys; ++i) mget.push_back(absl::StrCat("k", i));
-  const auto set_all = [&](const std::string& value) {
-    std::string reply = absl::StrCat("*", kKeys, "\r\n");
-    for (int i = 1; i <= kKeys; ++i) {
-      Change(mget[i], value);
-      absl::StrAppend(&reply, "$1\r\n", value, "\r\n");
-    }
-    return reply;
-  };
-  // With a write of another key in between, a draft would need a batch.
-  std::string expected = set_all("1");
-  Send(Encode(mget));
-  EXPECT_EQ(store_.in_flight(), kMaxKeysInFlight);
-  ASSERT_TRUE(store_.RunFirst());
-  Change("other", "1");
-  EXPECT_EQ(Receive(), expected);
-  EXPECT_EQ(store_.gets + store_.batches, kKeys);
-
-  for (const int read : {1, kKeys - 1}) {
-    store_.gets = 0;
-    Send(Encode(mget));
-    for (int i = 0; i < read; ++i) ASSERT_TRUE(store_.RunFirst());
-    expected = set_all(read == 1 ? "2" : "3");
-    EXPECT_EQ(Receive(), expected);
-    EXPECT_LE(store_.gets, kKeys + read + int{kMaxKeysInFlight});
-  }
+TEST_F(ReadSeriesTest, MGetIsOfOneMomentAtVersion21) {
+  store_.cluster_version = kVersion22 - 1;
+  Send("mget a b\n");
+  ASSERT_TRUE(store_.RunOne());
+  Change("a", "3");
+  Change("b", "3");
+  EXPECT_EQ(Receive(), "*2\r\n$1\r\n3\r\n$1\r\n3\r\n");
+  EXPECT_EQ(stats().hits.value(), 2u);
 }
 
 TEST_F(ReadSeriesTest, HotKeyIsReadLastAlsoBesideALongValue) {
+  store_.cluster_version = kVersion22 - 1;  // it has no snapshots
   store_.max_shared_bytes = 100;
   Change("long", std::string(101, 'v'));
   Send("mget hot long a b c d e f g h\r\n");
@@ -142,7 +94,7 @@ TEST_F(ReadSeriesTest, HotKeyIsReadLastAlsoBesideALongValue) {
   EXPECT_THAT(Receive(), testing::StartsWith("*10\r\n$1\r\n1\r\n$101\r\n"));
 }
 
-TEST_F(ReadSeriesTest, LongMGetHasTheLimitsOfADraft) {
+TEST_F(ReadSeriesTest, LongMGetHasTheLimitsOfASnapshot) {
   facts_.refuses_cross_group = true;
   std::vector<std::string> mget = {"mget"};
   for (int i = 0; i < 2000; ++i) {
@@ -152,7 +104,7 @@ TEST_F(ReadSeriesTest, LongMGetHasTheLimitsOfADraft) {
   EXPECT_THAT(Do(mget), testing::StartsWith("-CROSSSLOT this is too large"));
   mget.resize(500);
   EXPECT_THAT(Do(mget), testing::StartsWith("*499\r\n"));
-  mget.resize(2 + kMaxKeysOfStep);
+  mget.resize(2 + wire::kMaxSnapshotNames);
   for (size_t i = 1; i < mget.size(); ++i) mget[i] = absl::StrCat("absent", i);
   EXPECT_THAT(Do(mget), testing::StartsWith("-CROSSSLOT this is too large"));
 }

@@ -6,7 +6,6 @@
 
 #include "common/check.h"
 #include "gateway/call/arguments.h"
-#include "gateway/call/planned_uses.h"
 #include "gateway/exec/executor.h"
 #include "gateway/session/replay.h"
 #include "gateway/store/database_keys.h"
@@ -16,11 +15,14 @@ namespace {
 
 // With a condition and a write for each, they fit into a batch of any version.
 constexpr size_t kMaxRunKeys = kMaxBatchEntries / 2;
-// A run ends with the command that exceeds this.
+// A run ends with the command after which it has written more. Its longest
+// write does not count, since further commands on that key add nothing.
 constexpr size_t kMaxRunWrittenBytes = 1 << 20;
-// A batch goes from the primary to every backup, and not along the chain. For a
-// larger command, that costs more than a commit of its own.
-constexpr size_t kMaxRunArgumentBytes = 256 << 10;
+// A run fetches whole values, even if the primary could pick or edit a field.
+// It may fetch so much for each request that it saves, and is shortened
+// otherwise.
+constexpr size_t kReadBytesPerSavedRequest = 1 << 20;
+constexpr size_t kMaxRunReadBytes = 8 << 20;
 // Reading the clock costs about as much as a short command.
 constexpr size_t kCallsPerTimeCheck = 16;
 
@@ -32,6 +34,14 @@ bool HasFlag(const Call& call, CommandFlag flag) {
   return has(call) ||
          std::ranges::any_of(call.state().queue,
                              [&](const auto& queued) { return has(*queued); });
+}
+
+// Returns true if the two would start together without a run.
+bool StartTogether(const Call& before, const Call& next) {
+  const uint32_t both = before.command().flags & next.command().flags;
+  if ((both & kUpdating) == kUpdating) return before[1] == next[1];
+  return (both & kReads) != 0 && !HasFlag(before, kWrites) &&
+         !HasFlag(next, kWrites);
 }
 
 // A read fails, too. If it ran again, it might see the run's later writes.
@@ -73,17 +83,10 @@ bool RunStep::Fits(const Call& named, int database, std::string* group) const {
   return fits;
 }
 
-// A plan tells what to read, which queues to join, and which calls fit.
-bool RunStep::NeedsNoPlan(Call& next) const {
-  return plan.placement.shards == 1 && facts.merges_writes &&
-         next.owner().executor().queues().empty() &&
-         PlannedUseOf(next) == KeyUse::kNothing;
-}
-
 bool RunStep::Add(Call& next) {
   const Call::State& state = next.state();
   WHALE_DCHECK(next.has_kept_arguments() && calls_.empty() == (&next == &call));
-  if (state.has_stopped_run || state.argument_bytes > kMaxRunArgumentBytes ||
+  if (state.has_stopped_run ||
       (state.is_queued && !state.replay->IsPlain(next)) ||
       !HaveSimilarDeadlines(call, next)) {
     return false;
@@ -92,25 +95,20 @@ bool RunStep::Add(Call& next) {
   if (plan.placement.shards > 1 && !plan.keys.empty()) {
     group = plan.keys.begin()->first;
   }
-  size_t keys = plan.keys.size() + unplanned_keys_ + state.key_hashes.size();
+  size_t keys = plan.keys.size() + state.key_hashes.size();
   bool fits = !state.queue.empty() || Fits(next, state.database, &group);
   for (const auto& queued : state.queue) {
     keys += queued->state().key_hashes.size();
     fits = fits && Fits(*queued, state.database, &group);
   }
   if (!fits || keys > kMaxRunKeys) return false;
+  if (!calls_.empty() && !StartTogether(*calls_.back(), next))
+    ++saved_requests_;
+  max_read_bytes = std::clamp(saved_requests_ * kReadBytesPerSavedRequest,
+                              kReadBytesPerSavedRequest, kMaxRunReadBytes);
   calls_.push_back(&next);
-  if (planned_calls_ == 0 && NeedsNoPlan(next)) {
-    plan.may_write = true;
-    unplanned_keys_ = keys;
-    return true;
-  }
-  for (const Call* const named : std::span(calls_).subspan(planned_calls_)) {
-    AddKeysOf(*named, named->database());
-  }
+  AddKeysOf(next, state.database);
   for (const auto& queued : state.queue) AddKeysOf(*queued, state.database);
-  planned_calls_ = calls_.size();
-  unplanned_keys_ = 0;
   has_script_ |= HasFlag(next, kScript);
   return true;
 }
@@ -121,11 +119,13 @@ void RunStep::Run(Draft& draft) {
   // The session has checked and counted the calls, except those of an EXEC.
   Call on_draft(&call.owner(), &draft, call.command(), {}, call.database());
   const size_t written_before = draft.written_bytes();
+  size_t longest_write_bytes = 0;
   reply_ends_.clear();
   reply_ends_.reserve(calls_.size());
   stopped_call_.reset();
   for (const Call* const next : calls_) {
     const auto& queue = next->state().queue;
+    const size_t written = draft.written_bytes();
     effects.database = next->database();
     if (queue.empty()) {
       on_draft.RunAs(*next, reply.protocol_version());
@@ -144,9 +144,13 @@ void RunStep::Run(Draft& draft) {
       return;
     }
     reply_ends_.push_back(reply.text().size());
+    longest_write_bytes =
+        std::max(longest_write_bytes,
+                 std::max(draft.written_bytes(), written) - written);
     // A draft keeps only as many lines of redis.log as one script may write.
     if (next == calls_.back() || reply.text().size() > facts.max_reply_bytes ||
-        draft.written_bytes() > written_before + kMaxRunWrittenBytes ||
+        draft.written_bytes() >
+            written_before + longest_write_bytes + kMaxRunWrittenBytes ||
         !effects.log.empty()) {
       return;
     }
@@ -168,10 +172,6 @@ std::vector<Call*> RunStep::Dissolve() {
 
 void RunStep::Conclude() {
   Source& source = source_;
-  if (!large_keys.empty()) {
-    const std::vector<std::string> keys = std::move(large_keys);
-    return source.KeepApart(keys, Dissolve());
-  }
   if (effects.stop != Stop::kNone) {
     // Without a call at fault, the run as a whole has exceeded a limit.
     const size_t max_calls = calls_.size() / (stopped_call_ ? 1 : 2);

@@ -6,12 +6,11 @@
 //
 // Nobody has asked for a run to be atomic. So a limit, a stopped script or a
 // refusal only shortens it, until the command at fault runs by itself and gets
-// its own error. A command that needs a long value also runs by itself, since
-// the primary can often carry it out without sending that value.
+// its own error.
 //
 // If another gateway changes one of its keys first, the run is repeated, and
-// the primary gives it time for that. After eight conflicts, the commands on
-// that key run by themselves for a while.
+// the primary gives it time for that if it writes the key. After eight
+// conflicts, the commands on that key run by themselves for a while.
 //
 // Thread-safety: as the step. Ownership: its first call owns it.
 #ifndef WHALE_GATEWAY_SESSION_RUN_STEP_H_
@@ -56,16 +55,13 @@ class RunStep final : public CommandStep {
  private:
   // `named`: a command, also one of an EXEC. `group`: a stored key, or empty.
   bool Fits(const Call& named, int database, std::string* group) const;
-  // Returns true if no use is made of the plan of a run of such calls.
-  bool NeedsNoPlan(Call& next) const;
   // Destroys the run, and returns its calls.
   std::vector<Call*> Dissolve();
 
   Source& source_;
   std::vector<Call*> calls_;
-  // The plan has the keys of all calls, or of none as long as none needs it.
-  size_t planned_calls_ = 0;
-  size_t unplanned_keys_ = 0;
+  // Further requests that the calls would take without the run.
+  size_t saved_requests_ = 0;
   bool has_script_ = false;
   // Of the last draft. The first call's reply has the replies of all calls that
   // the draft has executed, and each of them ends at such an offset.

@@ -91,6 +91,28 @@ class ShuffledStore final : public TestStore {
           });
         });
   }
+  bool has_version22() const override { return memory.has_version22(); }
+  void TakeSnapshot(const client::SnapshotRequest& request,
+                    WholeDone done) override {
+    Add(std::move(done),
+        [this, request, names = std::string(request.names)](auto answer) {
+          client::SnapshotRequest kept = request;
+          kept.names = names;
+          memory.TakeSnapshot(kept, std::move(answer));
+        });
+  }
+  // Now and then, a failover ends the snapshot.
+  void AwaitPage(Client::WaitDone done) override {
+    steps_.emplace_back([this, done = std::move(done)]() mutable {
+      done(random_->Chance(0.01) ? absl::AbortedError("") : absl::OkStatus());
+    });
+  }
+  void WriteInOrder(const client::BatchRequest& sequence,
+                    BytesDone done) override {
+    Add(std::move(done), [this, sequence](auto answer) {
+      memory.WriteInOrder(sequence, std::move(answer));
+    });
+  }
   KeyPlacement placement() const override { return memory.placement(); }
 
   // Runs something else among the requests and replies.

@@ -56,14 +56,9 @@ class TestStore : public ClusterStore {
       sink->OnValue(index, view);
     });
   }
-  void ObserveShort(std::string key, size_t max_bytes,
-                    Client::ObserveDone done) override {
-    Observe(key, [this, max_bytes, done = std::move(done)](
+  void ObserveShared(std::string key, Client::ObserveDone done) override {
+    Observe(key, [this, done = std::move(done)](
                      absl::StatusOr<Observation> read) mutable {
-      if (max_bytes != kAnyLength && read.ok() && read->found &&
-          read->found->value.size() > max_bytes) {
-        return done(TooLong(read->unchanged.key));
-      }
       if (read.ok() && read->found &&
           read->found->value.size() > max_shared_bytes) {
         return Observe(read->unchanged.key, std::move(done));
@@ -72,8 +67,44 @@ class TestStore : public ClusterStore {
     });
   }
 
+  // Delivers a page at a time, each as if it had its own request.
+  void Snapshot(const client::SnapshotRequest& request,
+                client::TakePart take) override {
+    TakeSnapshot(request, [this, take = std::move(take)](
+                              absl::StatusOr<WholeSnapshot> whole) mutable {
+      if (whole.ok()) return SendPage(*std::move(whole), 0, std::move(take));
+      take(whole.status());
+    });
+  }
+  struct WholeSnapshot {
+    std::string bytes;
+    uint64_t watermark = 0;
+  };
+  using WholeDone = absl::AnyInvocable<void(absl::StatusOr<WholeSnapshot>)>;
+  virtual void TakeSnapshot(const client::SnapshotRequest& request,
+                            WholeDone done) = 0;
+  virtual void AwaitPage(Client::WaitDone done) = 0;
+
+  size_t page_bytes = 1 << 20;
   int heads = 0;
   size_t max_shared_bytes = SIZE_MAX;  // a longer value takes a second read
+
+ private:
+  void SendPage(WholeSnapshot whole, size_t offset, client::TakePart take) {
+    const std::string_view page =
+        std::string_view(whole.bytes).substr(offset, page_bytes);
+    offset += page.size();
+    const size_t rest_bytes = whole.bytes.size() - offset;
+    if (!take(client::SnapshotPart{page, rest_bytes, whole.watermark}) ||
+        rest_bytes == 0)
+      return;
+    AwaitPage([this, whole = std::move(whole), offset,
+               take = std::move(take)](const absl::Status& status) mutable {
+      if (status.ok())
+        return SendPage(std::move(whole), offset, std::move(take));
+      take(status);
+    });
+  }
 };
 
 }  // namespace whale::gateway

@@ -36,6 +36,9 @@ MIXES = {
         (("HSET", f"{key}:user:{n}", "seen", 1), 1), (("HGET", f"{key}:user:{n}", "seen"), b"1"),
         (("DEL", f"{key}:page:{n}"), 1), (("GET", f"{key}:rate:{n}"), b"1")],
     "one key": lambda key, n: [(("INCR", key), n), (("GET", key), b"%d" % n)],
+    "counters": lambda key, n: [(("INCR", f"{key}:{n}"), 1)],
+    "large value": lambda key, n: [
+        (("SETRANGE", key, 50_000, "x"), 50_001), (("INCR", f"{key}:{n}"), 1)],
     "scripts": lambda key, n: [(("EVAL", LIMITER, 1, f"{key}:{n}"), 1)],
     "transactions": lambda key, n: [
         (("MULTI",), OK), (("INCR", f"{key}:{n}"), QUEUED), (("EXPIRE", f"{key}:{n}", 600), QUEUED),
