@@ -29,7 +29,9 @@ int64_t LifetimeMs(absl::Duration lifetime) {
 
 // Servers that do not take the moment get the time until then.
 void SetExpires(absl::Time expires, Operation* operation) {
-  operation->expires_ms = std::max<int64_t>(absl::ToUnixMillis(expires), 1);
+  // Rounded up, like a TTL.
+  operation->expires_ms = std::max<int64_t>(
+      absl::ToUnixMillis(expires + absl::Nanoseconds(999'999)), 1);
   operation->lifetime_ms =
       LifetimeMs(std::max(expires - absl::Now(), absl::Milliseconds(1)));
 }

@@ -38,7 +38,7 @@ absl::StatusOr<Expiry> LifetimeOf(const Call& call, size_t i, TimeKind kind) {
   const absl::Duration lifetime =
       absl::Milliseconds(*number * unit_ms) -
       (kind.is_absolute ? absl::Milliseconds(now_ms) : absl::ZeroDuration());
-  if (lifetime > kLongestLifetime) return Expiry{.lifetime = kLongestLifetime};
+  if (lifetime > kLongestLifetime) return Expiry();
   if (!kind.is_absolute) return Expiry{.lifetime = lifetime};
   return Expiry{.lifetime = lifetime,
                 .at = absl::FromUnixMillis(*number * unit_ms)};

@@ -13,7 +13,8 @@
 
 namespace whale::gateway {
 
-// Later times are shortened to this. Programs mean "for ever" by them.
+// A record cannot hold a longer TTL. Programs mean "for ever" by such a TTL,
+// and no key may expire early, so the key then stays.
 inline constexpr absl::Duration kLongestLifetime = absl::Hours(24 * 3650);
 
 struct TimeKind {

@@ -312,15 +312,28 @@ TEST_F(CommandsTest, Lifetimes) {
         {"expire k 10 zz", "-ERR Unsupported option zz"},
         {"expire k 10 gt lt",
          "-ERR GT and LT options at the same time are not compatible"}});
-  for (const char* line :
-       {"set k v ex 2147483647", "expireat k 253402300799"}) {
-    Say("set k v");
-    Say(line);
-    EXPECT_EQ(Say("ttl k"), ":315360000\r\n") << line;
-  }
+  Say("set k v ex 315360000");
+  EXPECT_EQ(Say("ttl k"), ":315360000\r\n");
   const int64_t then = absl::ToUnixSeconds(absl::Now()) + 1000;
   EXPECT_EQ(Say(absl::StrCat("set k v exat ", then)), "+OK\r\n");
   EXPECT_EQ(Say("expiretime k"), absl::StrCat(":", then, "\r\n"));
+}
+
+TEST_F(CommandsTest, KeyWithATtlBeyondTheLimitStays) {
+  for (const char* line :
+       {"set k v ex 315360001", "set k v px 946080000000",
+        "set k v exat 253402300799", "set k v pxat 253402300799000",
+        "setex k 2147483647 v", "psetex k 946080000000 v",
+        "msetex 1 k v ex 2147483647", "getex k ex 2147483647",
+        "expire k 2147483647", "expire k 2147483647 gt",
+        "pexpire k 946080000000 xx", "expireat k 253402300799",
+        "pexpireat k 9223372036854775807",
+        "eval \"return redis.call('expire', KEYS[1], 2^31)\" 1 k",
+        "multi\r\nexpire k 2147483647\r\nappend k ''\r\nexec"}) {
+    Say("set k v ex 100");
+    Say(line);
+    EXPECT_EQ(Say("ttl k"), ":-1\r\n") << line;
+  }
 }
 
 TEST_F(CommandsTest, ScriptsOfLocks) {

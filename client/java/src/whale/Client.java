@@ -325,8 +325,8 @@ public final class Client implements AutoCloseable {
       throw new IllegalArgumentException(
           "the " + name + " is " + time + "; it must be positive and finite");
     }
-    // The C library would take 0 for "never".
-    return Math.max(1, time.toMillis());
+    // Rounded down, a key would expire early, and the C library would take 0 for "never".
+    return time.plusNanos(999_999).toMillis();
   }
 
   static void checkLength(String name, byte[] bytes, int min, int max) {
