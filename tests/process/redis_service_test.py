@@ -5,12 +5,17 @@ shared scripts, and the commands and examples of docs/redis.md.
   redis_service_test.py WHALE [TEST...]
 """
 import contextlib
+import fcntl
+import functools
+import itertools
 import json
 import re
 import select
 import shlex
 import socket
+import ssl
 import sys
+import termios
 import threading
 import unittest
 import urllib.error
@@ -54,6 +59,10 @@ def http_status(path, port=HTTP):
 def increments(client, key="visits"):
     with contextlib.suppress(redis.ConnectionError):
         return client.incr(key)
+
+
+def has_sent_all(connection):
+    return fcntl.ioctl(connection, termios.TIOCOUTQ, bytes(4)) == bytes(4)
 
 
 class GatewayTest(TestCase):
@@ -416,6 +425,42 @@ class GatewayTest(TestCase):
         cluster.resume(*SERVERS)
         self.assertEqual([int(line[1:]) for line in replies if line.startswith(b":")],
                          list(range(1, 601)))
+
+    def test_commands_that_have_arrived_run_after_their_client_has_closed(self):
+        access = self.directory / "access"
+        run(ROOT / "deploy/make_access.sh", access, "localhost")
+        cluster = self.new_cluster(shards=3)
+        cluster.use_tls(access)
+        cluster.start()
+        cluster.wait_until_served_by(*SERVERS)
+        flags = (*PATIENT, *tls_flags(access))
+        cluster.start_gateway(FIRST, *flags)
+        cluster.start_gateway(SECOND, *flags, "--tls", "--no-client-cert")
+        token = (access / "read-write.token").read_text().strip()
+        client = self.client(FIRST, password=token)
+        client.set("large", bytes(100_000))
+        tls = ssl.create_default_context(cafile=access / "ca.pem")
+        # The replies of the gets exceed what a client may leave unread.
+        writes = b"GET large\r\n" * 40 + b"".join(b"INCR k%d\r\n" % i for i in range(1500))
+        pipeline = writes + b"MULTI\r\nINCR ends\r\nEXEC\r\nMULTI\r\nINCR never\r\n"
+        for count, (port, end) in enumerate(
+                itertools.product((FIRST, SECOND), (b"", b"QUIT\r\nEXEC\r\n", b"*1\r\n$4\r\nEX")), 1):
+            connection = socket.create_connection(("127.0.0.1", port), DEADLINE_SECONDS)
+            if port == SECOND:
+                connection = tls.wrap_socket(connection, server_hostname="localhost")
+            with connection:
+                connection.sendall(f"AUTH {token}\r\n".encode())
+                self.assertEqual(connection.recv(5), b"+OK\r\n")
+                connection.sendall(pipeline + end)
+                wait_for("the arrival", functools.partial(has_sent_all, connection))
+            wait_for("the last transaction", lambda n=count: client.get("ends") == b"%d" % n)
+            wait_for("the connection's end",
+                     lambda: client.info("clients")["connected_clients"] == 1)
+            gets = client.pipeline(transaction=False)
+            for i in range(1500):
+                gets.get(f"k{i}")
+            self.assertEqual(set(gets.execute()), {b"%d" % count})
+        self.assertIsNone(client.get("never"))
 
     def test_long_pipeline_ends_beside_an_endless_one(self):
         cluster = self.serving_cluster()
