@@ -16,6 +16,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/time/clock.h"
+#include "client/sdk/conversions.h"
 #include "common/version.h"
 #include "proto/control.grpc.pb.h"
 #include "proto/wire.h"
@@ -445,6 +446,15 @@ TEST_F(SdkTest, WakeEndsWaitingInAnotherThread) {
   std::thread waker([&] { (*other)->Wake(); });
   EXPECT_EQ((*other)->Poll(absl::Hours(10)), 0u);
   waker.join();
+}
+
+TEST(ConversionsTest, MomentOfExpiryIsRoundedUp) {
+  constexpr uint64_t kMs = 1'900'000'000'000;
+  const absl::Time moment = absl::FromUnixMillis(kMs);
+  for (const absl::Time expires : {moment, moment - absl::Microseconds(900)}) {
+    EXPECT_EQ(client::MakeWrite({.options = {.expires = expires}}).expires_ms,
+              kMs);
+  }
 }
 
 }  // namespace

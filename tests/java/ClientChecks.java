@@ -78,7 +78,7 @@ final class ClientChecks {
         () -> client.put(KEY, new byte[Client.MAX_VALUE_BYTES + 1]),
         () -> client.getMany(List.of(KEY, longKey)), () -> client.scan(longKey, NONE, 1),
         () -> client.scan(NONE, NONE, -1), () -> client.put(KEY, KEY, Duration.ZERO),
-        () -> client.put(KEY, KEY, Duration.ofDays(4000)),
+        () -> client.put(KEY, KEY, Duration.ofDays(3650).plusNanos(1)),
         () -> client.put(KEY, KEY, Duration.ofMillis(Long.MAX_VALUE)),
         () -> client.put(KEY, KEY, Duration.ofSeconds(Long.MAX_VALUE)),
         () -> client.get(KEY, ReadOption.SESSION, ReadOption.STALE),
