@@ -443,8 +443,8 @@ class GatewayTest(TestCase):
         # The replies of the gets exceed what a client may leave unread.
         writes = b"GET large\r\n" * 40 + b"".join(b"INCR k%d\r\n" % i for i in range(1500))
         pipeline = writes + b"MULTI\r\nINCR ends\r\nEXEC\r\nMULTI\r\nINCR never\r\n"
-        for count, (port, end) in enumerate(
-                itertools.product((FIRST, SECOND), (b"", b"QUIT\r\nEXEC\r\n", b"*1\r\n$4\r\nEX")), 1):
+        ends = b"", b"QUIT\r\nEXEC\r\n", b"*1\r\n$4\r\nEX"
+        for count, (port, end) in enumerate(itertools.product((FIRST, SECOND), ends), 1):
             connection = socket.create_connection(("127.0.0.1", port), DEADLINE_SECONDS)
             if port == SECOND:
                 connection = tls.wrap_socket(connection, server_hostname="localhost")
