@@ -18,6 +18,9 @@ namespace {
 
 // The size of the buffer while no request is long.
 constexpr size_t kUsualBytes = 16 * 1024;
+// A slow client would leave the space for a long string unused for a long time.
+// So the buffer has only this size until it is half full.
+constexpr size_t kFirstLongBytes = 128 * 1024;
 // As in Redis: longer strings are an error of the protocol.
 constexpr int64_t kMaxStringBytes = 512 << 20;
 // Bounds the work that is done in vain for a request that is not whole.
@@ -45,13 +48,13 @@ constexpr int64_t kMaxWholeStrings = 1024;
 
 }  // namespace
 
-// A string whose length is known gets its space at once. Otherwise the buffer
+// A string whose length is known gets its space early. Otherwise the buffer
 // doubles, so that a request with many strings is moved rarely.
 size_t RequestParser::WantedBytes() const {
   const size_t begin = is_delivered_ ? position_ : begin_;
   const size_t used = end_ - begin;
-  const size_t known =
-      length_ > 0 && !is_skipping_ ? position_ - begin + length_ : 0;
+  size_t known = length_ > 0 && !is_skipping_ ? position_ - begin + length_ : 0;
+  if (used < kFirstLongBytes / 2) known = std::min(known, kFirstLongBytes);
   return std::max({kUsualBytes, std::min(2 * used, max_request_bytes_),
                    std::max(used, known) + kLeastRoomBytes});
 }

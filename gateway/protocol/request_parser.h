@@ -69,11 +69,10 @@ class RequestParser {
                ? capacity_
                : std::max(capacity_, WantedBytes());
   }
-  // Returns true if the buffer has space for the rest of a string that has
-  // begun.
-  bool has_room_for_string() const {
-    return length_ > 0 && !is_skipping_ &&
-           position_ + length_ + kLeastRoomBytes <= capacity_;
+  // Returns true if a string has begun, and the buffer has space for more of
+  // it.
+  bool has_room_in_string() const {
+    return length_ > 0 && !is_skipping_ && capacity_ - end_ >= kLeastRoomBytes;
   }
 
  private:

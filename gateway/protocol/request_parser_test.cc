@@ -121,7 +121,9 @@ TEST(RequestParserMemoryTest, LongStringTakesItsSizeOnlyWhileItIsNeeded) {
   RequestParser parser;
   parser.Append("*1\r\n$4194304\r\n");
   ASSERT_EQ(parser.Next(), RequestParser::Result::kIncomplete);
-  parser.Append(std::string(kBytes, 'v') + "\r\n*1\r\n$4\r\nPI");
+  parser.Append(std::string(100'000, 'v'));
+  EXPECT_LT(parser.buffer_bytes(), 200'000U);
+  parser.Append(std::string(kBytes - 100'000, 'v') + "\r\n*1\r\n$4\r\nPI");
   EXPECT_LT(parser.buffer_bytes(), kBytes + 10'000);
   ASSERT_EQ(parser.Next(), RequestParser::Result::kRequest);
   ASSERT_EQ(parser.Next(), RequestParser::Result::kIncomplete);

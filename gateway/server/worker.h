@@ -114,11 +114,11 @@ class Worker {
   void Probe(int64_t now_ns);
   void LimitMemory();
   void CutOffBacklogs();
-  // Lets the next connection read that waits for memory.
-  void GrantInput();
+  // Lets those continue that wait for memory, if it is there.
+  void Grant(BufferUse& use);
   // Makes clients that have stopped in the middle of a request give way.
   void CutOffStopped(int64_t now_ns);
-  // Reads what waits behind slow commands.
+  // Reads what waits behind slow commands, and notices slow clients.
   void HelpSlowPipelines(int64_t now_ns);
   size_t MaxAheadBytesOf(const Connection& connection, int64_t now_ns) const;
   void Remove(Connection* connection);
@@ -135,8 +135,7 @@ class Worker {
   BootClock clock_;
   AdaptiveSpin spin_{&clock_, AdaptiveSpin::kMostNs};
   WorkerTasks tasks_;
-  BufferUse buffers_{FetchBudget(options_.buffer_bytes),
-                     InputBudget(options_.buffer_bytes)};
+  Buffers buffers_{.limit_bytes = options_.buffer_bytes};
   StoreClients store_;
   bool store_is_readable_ = false;  // the descriptor of some account
   ReadyList ready_;

@@ -4,6 +4,7 @@
 #ifndef WHALE_GATEWAY_SERVER_WORKER_PARTS_H_
 #define WHALE_GATEWAY_SERVER_WORKER_PARTS_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 
@@ -17,12 +18,8 @@
 
 namespace whale::gateway {
 
-// The memory of all connections of a worker.
+// The memory of connections that wait for each other when it is short.
 struct BufferUse {
-  void TellBudget(int64_t now_ns) {
-    fetch_budget.SetBuffered(held_bytes, now_ns < drains_until_ns);
-  }
-
   size_t all_bytes() const { return held_bytes + fetch_budget.used_bytes(); }
 
   FetchBudget fetch_budget;
@@ -31,11 +28,36 @@ struct BufferUse {
   int64_t drains_until_ns = 0;  // see FetchBudget::SetBuffered
 };
 
+// The memory of all connections of a worker. A client that sends a request or
+// reads its replies slowly keeps memory for a long time. So such clients wait
+// in lines of their own, and the others never wait behind them.
+struct Buffers {
+  // What the other connections hold, as far as those of `use` must respect it.
+  // Both may fill three quarters of the limit, so prompt clients always have an
+  // eighth.
+  size_t BytesBeside(const BufferUse& use) const {
+    return &use == &slow ? prompt.all_bytes()
+                         : std::min(slow.all_bytes(), limit_bytes / 8 * 5);
+  }
+  size_t AllBytesFor(const BufferUse& use) const {
+    return use.all_bytes() + BytesBeside(use);
+  }
+  void TellBudget(BufferUse& use, int64_t now_ns) const {
+    use.fetch_budget.SetBuffered(use.held_bytes + BytesBeside(use),
+                                 now_ns < use.drains_until_ns);
+  }
+  size_t held_bytes() const { return prompt.held_bytes + slow.held_bytes; }
+
+  const size_t limit_bytes;
+  BufferUse prompt{FetchBudget(limit_bytes), InputBudget(limit_bytes)};
+  BufferUse slow{FetchBudget(limit_bytes), InputBudget(limit_bytes)};
+};
+
 struct WorkerParts {
   Facts* facts;
   Stats* stats;
   WorkerTasks* tasks;
-  BufferUse* buffers;
+  Buffers* buffers;
   StoreClients* store;
   ReadyList* ready;
   JobThread* side;

@@ -52,9 +52,10 @@ class FetchBudget {
     ~Share() { Release(); }
 
     // Makes it at least so large. Once that has failed, it only notes the need,
-    // until Wait or Release.
+    // until Wait or Release. A share stays with its first budget until Release.
     bool Reserve(FetchBudget& budget, size_t bytes) {
-      return (bytes <= bytes_ && !is_refused()) || budget.Grow(*this, bytes);
+      return (bytes <= bytes_ && !is_refused()) ||
+             (budget_ != nullptr ? *budget_ : budget).Grow(*this, bytes);
     }
     bool is_refused() const { return needed_bytes_ > 0; }
     void ShrinkTo(size_t bytes);

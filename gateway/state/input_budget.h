@@ -1,4 +1,5 @@
 // The memory of one thread for requests that are arriving, queued or running.
+// Slow clients have a budget of their own (server/worker_parts.h).
 //
 // A connection with little input always reads. One with more reads on only if
 // the memory is there, and otherwise waits in line while TCP holds its client

@@ -1,17 +1,21 @@
 #!/usr/bin/python3
 """A gateway that is short of memory makes writers wait, and disconnects only those that stop.
+Clients that send or read slowly do not make the others wait.
 
   redis_memory_test.py WHALE [TEST...]
 """
+import contextlib
+import select
 import socket
 import sys
+import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.case import PORT, TestCase  # noqa: E402
-from support.processes import DEADLINE_SECONDS  # noqa: E402
+from support.processes import DEADLINE_SECONDS, wait_for  # noqa: E402
 
 GATEWAY = PORT + 1
 VALUE = bytes(500_000)
@@ -41,6 +45,92 @@ class MemoryTest(TestCase):
             replies = threads.map(lambda client: self.ask(client, request, reply.count(b"\n")),
                                   [self.connect() for _ in range(clients)])
             self.assertEqual(list(replies), [reply] * clients)
+
+    def keep_doing(self, step):
+        """Calls `step` every 20 ms, until the returned function is called."""
+        is_over = threading.Event()
+
+        def repeat():
+            while not is_over.wait(0.02):
+                step()
+
+        def stop():
+            is_over.set()
+            thread.join()
+        thread = threading.Thread(target=repeat)
+        thread.start()
+        self.addCleanup(stop)
+        return stop
+
+    def info(self, field):
+        connection, replies = self.connect()
+        connection.sendall(b"INFO stats\r\n")
+        text = replies.read(int(replies.readline()[1:]))
+        return int(text.partition(field + b":")[2].split()[0])
+
+    def upload_slowly(self, count, request, first_bytes):
+        """Sends the first bytes, and then so few that no upload ends within the deadline.
+        Returns a function that completes all uploads, and returns their replies."""
+        unsent = {self.connect(): memoryview(request) for _ in range(count)}
+
+        def step():
+            for client, rest in unsent.items():
+                part = rest[:max(len(rest) - len(request) + first_bytes, 1)]
+                with contextlib.suppress(OSError):
+                    if select.select([], [client[0]], [], 0)[1]:
+                        unsent[client] = rest[client[0].send(part):]
+
+        def complete():
+            stop()
+            with ThreadPoolExecutor(count) as threads:
+                return list(threads.map(self.ask, unsent, unsent.values()))
+        stop = self.keep_doing(step)
+        wait_for("the uploads", lambda: self.info(b"total_net_input_bytes") > count * 12_000)
+        return complete
+
+    def expect_prompt_service(self):
+        client = self.connect()
+        for size in 50_000, 50_000, 1 << 20, 4 << 20:
+            self.assertEqual(self.ask(client, command(b"SET", b"own", bytes(size))), b"+OK\r\n")
+            self.assertEqual(self.ask(client, b"GET own\r\n", 2),
+                             b"$%d\r\n%s\r\n" % (size, bytes(size)))
+
+    def test_slow_uploads_delay_only_each_other(self):
+        self.start("32MiB")
+        value = bytes(3 << 20)
+        for request in command(b"SET", b"key", value), command(b"MSET", b"a", VALUE, b"b", value):
+            # Each has sent enough to be given the space for its whole value.
+            complete = self.upload_slowly(16, request, 700_000)
+            self.expect_prompt_service()
+            self.assertEqual(complete(), [b"+OK\r\n"] * 16)
+
+    def test_slow_uploads_that_fill_the_memory_give_way(self):
+        self.start("8MiB")
+        self.upload_slowly(12, command(b"SET", b"key", bytes(2 << 20)), (2 << 20) - 20_000)
+        wait_for("a disconnection", lambda: "has stopped in the middle" in self.cluster.log(
+            f"gateway-{GATEWAY}"))
+        self.expect_prompt_service()
+
+    def test_slow_readers_delay_only_each_other(self):
+        # A command that waits for their memory does so for half of the timeout.
+        self.start("128MiB", "--timeout", "1h", "--stall-timeout", "1h")
+        self.assertEqual(self.ask(self.connect(), command(b"SET", b"key", bytes(4 << 20))),
+                         b"+OK\r\n")
+        readers, received = [self.enterContext(socket.socket()) for _ in range(24)], bytearray()
+        for reader in readers:
+            # With these, the gateway sees each reader take a few kB at a time.
+            reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 2048)
+            reader.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 256)
+            reader.connect(("127.0.0.1", GATEWAY))
+            reader.sendall(b"GET key\r\n" * 3)
+
+        def read():  # too little for a whole reply within the deadline
+            for reader in select.select(readers, [], [], 0)[0]:
+                with contextlib.suppress(OSError):
+                    received.extend(reader.recv(600))
+        self.keep_doing(read)
+        wait_for("their backlogs", lambda: len(received) > 1_000_000)
+        self.expect_prompt_service()
 
     def test_writers_of_more_than_the_buffer_take_turns(self):
         self.start("4MiB")
