@@ -139,7 +139,7 @@ class LockTest(TestCase):
         with self.assertRaises(KeyboardInterrupt):
             signal.setitimer(signal.ITIMER_REAL, 0.3)
             waiter.acquire()
-        self.assertTrue(holder.acquire(0))
+        self.assertTrue(holder.acquire(DEADLINE_SECONDS))
 
     def test_a_dropped_lock_is_released_and_one_may_outlive_its_client(self):
         with self.assertWarnsRegex(RuntimeWarning, "b'a' was garbage-collected"):

@@ -3,9 +3,10 @@ import asyncio
 import math
 import re
 import time
-from concurrent.futures import ThreadPoolExecutor
 from typing import Callable, Dict, Optional
 
+from ._aio_thread import CallThread
+from ._aside import CLEANUP_SECONDS
 from ._changes import Change, Changes
 from ._driver import Driver
 from ._errors import DeadlineExceeded, Error
@@ -32,9 +33,10 @@ class ChangeReader:
 
     def __init__(self, options: Dict[str, str]) -> None:
         self._options = options
-        self._thread: Optional[ThreadPoolExecutor] = None
+        self._thread: Optional[CallThread] = None
         self._session: Optional[Session] = None  # only that thread changes it
         self._last_end = -math.inf  # when that thread last finished other work
+        self._is_reading = False
         self._is_closed = False
 
     def read(self, shard: int, position: int, with_reserved: bool,
@@ -45,9 +47,10 @@ class ChangeReader:
         timeout_ms = to_wait_ms(_timeout_of(self._options) if timeout is None else timeout)
 
         def read() -> Changes:
-            if self._is_closed:
-                raise Error("the client is closed")
             try:
+                self._is_reading = True
+                if self._is_closed:
+                    raise Error("the client is closed")
                 if self._session is None:
                     self._session = Session(self._options)
                     self._last_end = time.monotonic()
@@ -58,6 +61,7 @@ class ChangeReader:
                                                   wait_s - delay_s, follows_splits, own_timeout)
             finally:
                 self._last_end = time.monotonic()
+                self._is_reading = False
 
         return asyncio.get_running_loop().create_task(
             self._run(read, began + wait_s + timeout_ms / 1000, timeout_ms))
@@ -66,7 +70,7 @@ class ChangeReader:
         if self._is_closed:
             raise Error("the client is closed")
         if self._thread is None:
-            self._thread = ThreadPoolExecutor(1, "whale-changes")
+            self._thread = CallThread("whale-changes")
         work = self._thread.submit(read)
         result = asyncio.wrap_future(work)
         try:
@@ -82,13 +86,13 @@ class ChangeReader:
             result.cancel()
 
     async def close(self) -> None:
-        """Waits for a read that is running."""
+        """A read that is running may take its whole timeout, which Ctrl-C must not wait for.
+        The thread closes the session after it."""
         self._is_closed = True
         thread, self._thread = self._thread, None
         if thread is not None:
-            closed = asyncio.get_running_loop().run_in_executor(thread, self._close)
-            thread.shutdown(wait=False)
-            await closed
+            await asyncio.wait([asyncio.wrap_future(thread.submit(self._close))],
+                               timeout=CLEANUP_SECONDS if self._is_reading else None)
 
     def _close(self) -> None:
         if self._session is not None:

@@ -1,8 +1,10 @@
 """Locks for asyncio."""
+import asyncio
 import contextlib
 from types import TracebackType
 from typing import Optional, Type
 
+from ._aside import CLEANUP_SECONDS
 from ._driver import Driver
 from ._errors import AlreadyExists, Error
 from ._lock import LockHandle, lock_errors
@@ -20,9 +22,12 @@ class AsyncLock(LockHandle):
         super().__init__(session, name, ttl, timeout, allow_eviction)
         self._owner = owner  # a client that is dropped closes itself
         self._driver = driver
+        self._releasing: "Optional[asyncio.Future[None]]" = None  # since a cancellation
 
     async def acquire(self, timeout: Optional[Time] = None) -> bool:
         wait_ms = self._acquire_ms(timeout)
+        if self._releasing is not None and not self._releasing.done():
+            await asyncio.wait([self._releasing])
         with self._attempt() as is_current:
             try:
                 await self._ask("acquire", wait_ms)
@@ -32,8 +37,7 @@ class AsyncLock(LockHandle):
                 raise
             except BaseException:  # the task is canceled; the library would keep waiting
                 if is_current():
-                    with contextlib.suppress(Error):
-                        await self.release()
+                    await self._release_briefly()
                 raise
         return True
 
@@ -52,8 +56,21 @@ class AsyncLock(LockHandle):
     async def __aexit__(self, kind: Optional[Type[BaseException]],
                         error: Optional[BaseException],
                         traceback: Optional[TracebackType]) -> None:
+        if kind is not None and issubclass(kind, (asyncio.CancelledError, KeyboardInterrupt)):
+            await self._release_briefly()
+            return
         with contextlib.suppress(*self._hidden_by(kind)):
             await self.release()
+
+    async def _release_briefly(self) -> None:
+        """During an outage, a release takes the client's timeout. Ctrl-C, which cancels the
+        task, does not wait for that."""
+        self._running.clear()
+        with contextlib.suppress(Error):
+            self._releasing = self._driver.start(self._request("release"))
+            # asyncio would log an error that nobody has looked at.
+            self._releasing.add_done_callback(lambda done: done.cancelled() or done.exception())
+            await asyncio.wait([self._releasing], timeout=CLEANUP_SECONDS)
 
     async def _ask(self, call: str, *arguments: int) -> None:
         with lock_errors():

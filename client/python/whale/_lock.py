@@ -7,7 +7,9 @@ from ctypes import byref, c_void_p
 from types import TracebackType
 from typing import Any, Callable, Dict, Iterator, Optional, Tuple, Type
 
+from . import _green as green
 from . import _library as lib
+from ._aside import CLEANUP_SECONDS, Job
 from ._errors import (Aborted, AlreadyExists, Error, FailedPrecondition, LockLost, LockTimeout,
                       error_of)
 from ._requests import RAISES, Data, Request, Time, to_bytes, to_ms, to_wait_ms
@@ -154,6 +156,7 @@ class Lock(LockHandle):
                  timeout: Optional[Time], allow_eviction: bool) -> None:
         super().__init__(session, name, ttl, timeout, allow_eviction)
         self._runner = runner
+        self._releasing: Optional[Job[None]] = None  # since Ctrl-C
 
     def acquire(self, timeout: Optional[Time] = None) -> bool:
         """Waits for other holders and for outages, by default for the timeout
@@ -161,16 +164,18 @@ class Lock(LockHandle):
         holds the lock, and raises the error of an outage that still lasts."""
         wait_ms = self._acquire_ms(timeout)
         with self._attempt() as is_current:
+            if self._releasing is not None:
+                green.aside(self._releasing.wait)
+                self._releasing = None
             try:
                 self._ask("acquire", wait_ms)
             except AlreadyExists:
                 return False
             except Error:
                 raise
-            except BaseException:  # such as Ctrl-C; the library would keep waiting
+            except BaseException as error:  # such as Ctrl-C; the library would keep waiting
                 if is_current():
-                    with contextlib.suppress(Error):
-                        self.release()
+                    self._release_after(type(error))
                 raise
         return True
 
@@ -192,17 +197,33 @@ class Lock(LockHandle):
     def __exit__(self, kind: Optional[Type[BaseException]],
                  error: Optional[BaseException],
                  traceback: Optional[TracebackType]) -> None:
+        self._release_after(kind)
+
+    def _release_after(self, kind: Optional[Type[BaseException]]) -> None:
+        """During an outage, a release takes the client's timeout. Ctrl-C does not wait for that."""
+        def release() -> None:
+            with contextlib.suppress(Error):
+                self._block("release")
+
+        if kind is not None and issubclass(kind, KeyboardInterrupt):
+            self._running.clear()
+            self._releasing = Job(release).start()
+            self._releasing.wait(CLEANUP_SECONDS)
+            return
         with contextlib.suppress(*self._hidden_by(kind)):
             self.release()
 
-    def _ask(self, call: str, *arguments: int) -> None:
+    def _block(self, call: str, *arguments: int) -> None:
         def block(_: Session) -> None:
             status = getattr(lib, "lock_" + call)(self._handle, *arguments)
             if status:
                 raise error_of(status, lib.message())
 
+        self._runner.call(block)
+
+    def _ask(self, call: str, *arguments: int) -> None:
         with lock_errors():
             if self._runner.is_in_call():
-                self._runner.call(block)
+                self._block(call, *arguments)
             else:
                 self._runner.run(self._request(call, *arguments))

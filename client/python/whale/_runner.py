@@ -5,6 +5,7 @@ from typing import Callable, List, Set, TypeVar
 
 from . import _green as green
 from . import _library as lib
+from ._aside import aside
 from ._errors import Error
 from ._requests import Request, Steps
 from ._session import KEPT_BYTES, Session, outcome
@@ -42,6 +43,11 @@ class Runner:
                 self._callers.discard(thread)
                 if self._is_closed:
                     self._release()
+
+    def call_aside(self, function: Callable[[Session], T]) -> T:
+        """For a function that blocks. The inner call may outlast the outer one after Ctrl-C,
+        and keeps the session alive."""
+        return self.call(lambda _: aside(lambda: self.call(function)))
 
     def is_in_call(self) -> bool:
         return threading.get_ident() in self._callers

@@ -1,15 +1,13 @@
 """Volumes, by the functions whale_volume_* of the C library."""
-import contextlib
 import ctypes
 import operator
-import threading
 from ctypes import (POINTER, byref, c_char_p, c_int, c_size_t, c_uint64,
                     c_void_p)
 from types import TracebackType
-from typing import (Any, Iterator, List, NamedTuple, Optional, Sequence, Type,
-                    Union)
+from typing import Any, List, NamedTuple, Optional, Sequence, Type, Union
 
 from . import _library as lib
+from ._aside import in_turn
 from ._errors import Error, InvalidArgument, WriteOutcome, error_of
 from ._requests import Data, to_bytes
 from ._session import options_of
@@ -54,10 +52,21 @@ _FUNCTIONS = {name: lib.function_that_waits("whale_volume_" + name, *signature)
               for name, signature in _SIGNATURES.items()}
 
 
-def _call(name: str, *arguments: Any) -> None:
-    status = _FUNCTIONS[name](*arguments)
+class _Handle(c_void_p):
+    """Closes the volume once neither its Volume nor a running call refers to it."""
+
+    def __del__(self, close: Any = _FUNCTIONS["close"]) -> None:
+        if self.value:
+            close(self)
+
+
+def _check(status: int) -> None:
     if status:
         raise error_of(status, lib.message(), WriteOutcome.UNKNOWN.value)
+
+
+def _call(name: str, *arguments: Any) -> None:
+    in_turn(lambda: _check(_FUNCTIONS[name](*arguments)))
 
 
 def _options(cluster: Cluster, *, timeout: Any = 5.0,
@@ -103,17 +112,17 @@ class Volume:
 
     After Aborted, another writer has the volume. After ResourceExhausted,
     Unavailable and DeadlineExceeded the volume keeps trying, and the call may
-    be repeated. Ctrl-C takes effect when a call returns.
+    be repeated. A call that Ctrl-C ends continues until its timeout, and may
+    take effect. The main thread's later calls on any volume wait for it.
 
     `cluster` and `options` are those of whale.connect().
     """
 
     def __init__(self, handle: c_void_p) -> None:
-        self._handle = handle
-        # A signal handler runs on a thread that may hold the lock.
-        self._lock = threading.RLock()
-        self._users = 1  # calls that are running, and one until it is closed
-        self._is_closed = False
+        self._handle: Optional[c_void_p] = handle
+        # Only committed transactions make a write wait. So after one write, the
+        # others of its transaction need no thread, which costs more than they do.
+        self._has_written = False
         self.info = _info_of(_FUNCTIONS["describe"](handle).contents)
 
     @staticmethod
@@ -129,10 +138,14 @@ class Volume:
         """Fences the volume's writer, and becomes the next one. With a size,
         the volume is created if it does not exist; without, that raises
         NotFound."""
-        handle = c_void_p()
-        _call("open", _options(cluster, **options), _name(name),
-              _unsigned(size), byref(handle))
-        return Volume(handle)
+        arguments = _options(cluster, **options), _name(name), _unsigned(size)
+
+        def open_it() -> Volume:
+            handle = _Handle()
+            _check(_FUNCTIONS["open"](*arguments, byref(handle)))
+            return Volume(handle)
+
+        return in_turn(open_it)
 
     @staticmethod
     def delete(name: str, cluster: Cluster = _DEFAULT_CLUSTER,
@@ -157,41 +170,35 @@ class Volume:
     def write(self, offset: int, data: Data) -> None:
         """Adds a write to the open transaction, which can have 500 MiB."""
         content = to_bytes(data)
-        with self._use() as handle:
-            _call("write", handle, _unsigned(offset), content, len(content))
+        self._call("write", _unsigned(offset), content, len(content), waits=not self._has_written)
+        self._has_written = True
 
     def zero(self, offset: int, size: int) -> None:
         """As a write of zeros. Whole pages of 4 KiB give their space back."""
-        with self._use() as handle:
-            _call("zero", handle, _unsigned(offset), _unsigned(size))
+        self._call("zero", _unsigned(offset), _unsigned(size), waits=not self._has_written)
 
     def commit(self) -> int:
         """Ends the open transaction and returns its number. Does not wait."""
         number = c_uint64()
-        with self._use() as handle:
-            _call("commit", handle, byref(number))
+        self._has_written = False
+        self._call("commit", byref(number), waits=False)
         return number.value
 
     def wait(self, number: int) -> None:
         """Waits until the transaction and all earlier ones are durable."""
-        with self._use() as handle:
-            _call("wait", handle, _unsigned(number))
+        self._call("wait", _unsigned(number))
 
     def read(self, offset: int, size: int) -> bytes:
         """Sees all earlier writes, also those of the open transaction."""
         # The library refuses a range that is too long before it uses the buffer.
         fits = _unsigned(offset) + _unsigned(size) <= self.size
         buffer = ctypes.create_string_buffer(size if fits else 1)
-        with self._use() as handle:
-            _call("read", handle, offset, buffer, size)
+        self._call("read", offset, buffer, size)
         return buffer.raw
 
     def close(self) -> None:
         """Drops the open transaction, and waits for nothing."""
-        with self._lock:
-            if not self._is_closed:
-                self._is_closed = True
-                self._release()
+        self._handle = None
 
     def __enter__(self) -> "Volume":
         return self
@@ -201,23 +208,14 @@ class Volume:
                  traceback: Optional[TracebackType]) -> None:
         self.close()
 
-    def __del__(self) -> None:
-        self.close()
-
-    @contextlib.contextmanager
-    def _use(self) -> Iterator[c_void_p]:
-        with self._lock:
-            self._users += 1
-        try:
-            if self._is_closed:
+    def _call(self, name: str, *arguments: Any, waits: bool = True) -> None:
+        def call() -> None:
+            handle = self._handle
+            if handle is None:
                 raise Error("the volume is closed")
-            yield self._handle
-        finally:
-            self._release()
+            try:
+                _check(_FUNCTIONS[name](handle, *arguments))
+            finally:
+                del handle  # or the traceback of an error would keep the volume open
 
-    def _release(self) -> None:
-        with self._lock:
-            self._users -= 1
-            if self._users == 0:
-                handle, self._handle = self._handle, c_void_p()
-                _FUNCTIONS["close"](handle)
+        in_turn(call, waits)

@@ -107,7 +107,7 @@ class Watch:
         if position:
             runner.call(lambda session: self._feed.resume(session, position or b""))
         else:
-            runner.call(lambda session: green.aside(lambda: self._feed.open(session)))
+            runner.call_aside(self._feed.open)
 
     @property
     def position(self) -> str:
