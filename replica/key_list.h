@@ -14,6 +14,7 @@
 #include <string>
 #include <string_view>
 
+#include "common/cluster_clock.h"
 #include "logstore/record.h"
 #include "proto/wire.h"
 #include "replica/replica_state.h"
@@ -68,6 +69,12 @@ KeyListStep ExtendKeyList(const ReplicaState& state,
 
 // REQUIRES: one of the functions above has made the page.
 wire::ListPage HeaderOfList(std::string_view page);
+
+// `expiry` is that of a record, and `clock_ms` the shard's clock.
+inline wire::ListedTtl ListedTtlOf(uint64_t expiry, uint64_t clock_ms) {
+  return {.lifetime_ms = expiry > clock_ms ? expiry - clock_ms : 1,
+          .expires_ms = kClusterTimeBeginsMs + expiry};
+}
 
 }  // namespace whale::replica
 

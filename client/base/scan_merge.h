@@ -29,6 +29,9 @@ namespace whale::client {
 // Errors: kInvalidArgument.
 absl::Status CheckScan(const ScanOptions& options);
 
+// The arguments are those of a get's reply; a `lifetime_ms` of 0 means no TTL.
+void SetTtl(uint64_t lifetime_ms, uint64_t expires_ms, ScanEntry* entry);
+
 class ScanMerge {
  public:
   // Names the request that a page replies to.
@@ -84,6 +87,8 @@ class ScanMerge {
     size_t offset = 0;
     size_t count = 0;  // of the others
     PageEntry first;   // of them
+    // The last key of a page without wire::kScanHasTtls; empty: there was none.
+    std::string untold_until;
   };
 
   // `page` views `*owner`, which may be taken.

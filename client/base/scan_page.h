@@ -5,18 +5,34 @@
 #define WHALE_CLIENT_BASE_SCAN_PAGE_H_
 
 #include <cstring>
+#include <memory>
 #include <optional>
 #include <string_view>
 
 #include "common/hash_range.h"
 #include "common/units.h"
 #include "proto/scan_page.h"
+#include "proto/wire.h"
 
 namespace whale::client {
 
 struct PageEntry {
   // Returns the length of the entry in its page.
-  size_t bytes() const { return sizeof(header) + key.size() + value.size(); }
+  size_t bytes() const {
+    return sizeof(header) + key.size() + ttl_bytes() + value.size();
+  }
+  size_t ttl_bytes() const {
+    return (header.flags & wire::kEntryHasTtl) != 0 ? sizeof(wire::ListedTtl)
+                                                    : 0;
+  }
+  // Returns zeros if the entry has none.
+  wire::ListedTtl ttl() const {
+    wire::ListedTtl found = {};
+    if (ttl_bytes() != 0) {
+      std::memcpy(&found, std::to_address(key.end()), sizeof(found));
+    }
+    return found;
+  }
 
   wire::ScanEntry header = {};
   std::string_view key;
@@ -33,9 +49,10 @@ inline std::optional<PageEntry> FirstEntryOf(std::string_view bytes) {
   const size_t value_bytes = (entry.header.flags & wire::kEntryHasValue) != 0
                                  ? entry.header.value_bytes
                                  : 0;
-  if (bytes.size() < key_bytes + value_bytes) return std::nullopt;
+  const size_t value_at = key_bytes + entry.ttl_bytes();
+  if (bytes.size() < value_at + value_bytes) return std::nullopt;
   entry.key = bytes.substr(0, key_bytes);
-  entry.value = bytes.substr(key_bytes, value_bytes);
+  entry.value = bytes.substr(value_at, value_bytes);
   return entry;
 }
 

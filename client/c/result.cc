@@ -16,6 +16,13 @@ int64_t UnixMsOf(absl::Time expires) {
   return expires == absl::InfiniteFuture() ? 0 : absl::ToUnixMillis(expires);
 }
 
+int64_t LifetimeMsOf(const ScanEntry& entry) {
+  if (!entry.lifetime) return WHALE_TTL_UNKNOWN;
+  return *entry.lifetime == absl::InfiniteDuration()
+             ? 0
+             : absl::ToInt64Milliseconds(*entry.lifetime);
+}
+
 whale_read ReadOf(const std::optional<ReadResult>& found) {
   if (!found) {
     static const std::string* const kAbsent =
@@ -110,7 +117,9 @@ void Result::Set(absl::StatusOr<ListResult> answer) {
     keys_.push_back({.key = key.key.c_str(),
                      .key_bytes = key.key.size(),
                      .version = key.version,
-                     .value_bytes = key.value_bytes});
+                     .value_bytes = key.value_bytes,
+                     .lifetime_ms = WHALE_TTL_UNKNOWN,
+                     .expires_unix_ms = WHALE_TTL_UNKNOWN});
     pointers_.push_back(&keys_.back());
   }
   keys = pointers_.data();
@@ -129,7 +138,10 @@ void Result::Set(absl::StatusOr<ScanResult> answer) {
                      .version = entry.version,
                      .value_bytes = entry.value_bytes,
                      .value = omits_values_ ? nullptr : entry.value.c_str(),
-                     .typed = static_cast<int>(entry.typed)});
+                     .typed = static_cast<int>(entry.typed),
+                     .lifetime_ms = LifetimeMsOf(entry),
+                     .expires_unix_ms = entry.expires ? UnixMsOf(*entry.expires)
+                                                      : WHALE_TTL_UNKNOWN});
     pointers_.push_back(&keys_.back());
   }
   keys = pointers_.data();

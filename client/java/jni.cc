@@ -24,6 +24,7 @@ namespace {
 
 jclass native_class;
 jmethodID make_entry;
+bool has_scan_ttls = false;  // the jar knows that scans have TTLs
 jmethodID make_failure;
 jclass entry_class;
 
@@ -196,6 +197,14 @@ JNIEXPORT void Java_whale_Native_initialize(JNIEnv* env, jclass) {
                   "installed with that library");
     return;
   }
+  // The Entry of 0.21.0 would take WHALE_TTL_UNKNOWN for a negative TTL.
+  jfieldID scan_ttls = env->GetStaticFieldID(native_class, "hasScanTtls", "Z");
+  has_scan_ttls = scan_ttls != nullptr;
+  if (has_scan_ttls) {
+    env->SetStaticBooleanField(native_class, scan_ttls, JNI_TRUE);
+  } else {
+    env->ExceptionClear();
+  }
   entry_class = FindClass(env, "whale/Entry");
   if (entry_class == nullptr) return;
   make_entry = env->GetMethodID(entry_class, "<init>", "([B[BJJZ)V");
@@ -327,7 +336,7 @@ JNIEXPORT jobjectArray Java_whale_Native_scanWithin(
     if (i == page->key_count) return NewEntry(env, nullptr, *page, 0, 0);
     const whale_key& found = *page->keys[i];
     return NewEntry(env, ToJava(env, found.key, found.key_bytes), found,
-                    /*ttl_ms=*/0, found.typed);
+                    has_scan_ttls ? found.lifetime_ms : 0, found.typed);
   });
 }
 

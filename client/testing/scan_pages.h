@@ -8,6 +8,7 @@
 
 #include "common/hash_range.h"
 #include "proto/scan_page.h"
+#include "proto/wire.h"
 #include "whale/scan.h"
 
 namespace whale::client {
@@ -26,14 +27,23 @@ inline std::string ScanPageOf(HashRange range,
   std::string page(reinterpret_cast<const char*>(&header), sizeof(header));
   for (const ScanEntry& entry : entries) {
     const bool has_value = entry.value_bytes == 0;
+    const bool has_ttl = entry.lifetime.has_value();
     const wire::ScanEntry head{
         .version = entry.version,
         .value_bytes = has_value ? static_cast<uint32_t>(entry.value.size())
                                  : entry.value_bytes,
         .key_bytes = static_cast<uint16_t>(entry.key.size()),
-        .flags = has_value ? wire::kEntryHasValue : uint16_t{0}};
+        .flags = static_cast<uint16_t>((has_value ? wire::kEntryHasValue : 0) |
+                                       (has_ttl ? wire::kEntryHasTtl : 0))};
     page.append(reinterpret_cast<const char*>(&head), sizeof(head));
-    page += entry.key + entry.value;
+    page += entry.key;
+    if (has_ttl) {
+      const wire::ListedTtl ttl{
+          .lifetime_ms = static_cast<uint64_t>(
+              absl::ToInt64Milliseconds(*entry.lifetime))};
+      page.append(reinterpret_cast<const char*>(&ttl), sizeof(ttl));
+    }
+    page += entry.value;
   }
   return page + dead_key;
 }

@@ -107,6 +107,7 @@ final class ClientChecks {
     long version = client.put(KEY, KEY, Duration.ofMinutes(90));
     Check.equal(client.get(KEY).ttl().get().toHours(), 1L);
     Check.equal(client.head(KEY).ttl().get().toHours(), 1L);
+    Check.equal(client.scan(KEY, NONE, 1).get(0).ttl().get().toHours(), 1L);
     Check.equal(client.head(KEY).version(), version);
     Check.equal(client.head(KEY, ReadOption.ANY_REPLICA).valueBytes(), KEY.length);
     Check.that(!client.head(KEY).isTyped() && client.head(Check.bytes("never written")) == null);
@@ -169,6 +170,7 @@ final class ClientChecks {
     for (int i = 0; i < 200; i++) {
       Check.equal(scanned.get(i).key(), found.get(100 + 10 * i).key());
       Check.equal(scanned.get(i).value(), Check.bytes(100 + 10 * i));
+      Check.that(scanned.get(i).isTtlKnown() && scanned.get(i).ttl().isEmpty());
     }
     Check.equal(client.scan(NONE, keys.get(0), keys.get(30), 9).size(), 3);
     Check.equal(client.scan(NONE, NONE, 7).size(), 7);

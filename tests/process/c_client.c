@@ -542,6 +542,7 @@ static void KeysAreListed(whale_client *client) {
       const whale_key *key = page->keys[i];
       CHECK(key->key_bytes == strlen(key->key));
       CHECK(key->version > 0 && key->value_bytes == key->key_bytes);
+      CHECK(key->lifetime_ms == WHALE_TTL_UNKNOWN);
       ++seen[atoi(key->key + strlen("many/"))];
     }
     strcpy(cursor, page->value);
@@ -552,7 +553,9 @@ static void KeysAreListed(whale_client *client) {
 
 static void KeysAreScannedInOrder(whale_client *client) {
   CHECK(whale_put(client, "scan/c", 6, "3", 1, NULL) == WHALE_OK);
-  CHECK(whale_put(client, "scan/a", 6, "1", 1, NULL) == WHALE_OK);
+  whale_operation put = Operation(WHALE_PUT, "scan/a", "1");
+  put.lifetime_ms = 3600000;
+  CHECK(whale_run(client, &put, NULL) == WHALE_OK);
   CHECK(whale_put(client, "scan/b", 6, "", 0, NULL) == WHALE_OK);
   whale_operation scan = Operation(WHALE_SCAN, "scan/", "");
   scan.most_keys = 2;
@@ -561,6 +564,10 @@ static void KeysAreScannedInOrder(whale_client *client) {
   CHECK(strcmp(first->keys[0]->key, "scan/a") == 0);
   CHECK(strcmp(first->keys[0]->value, "1") == 0);
   CHECK(strcmp(first->keys[1]->value, "") == 0);
+  CHECK(first->keys[0]->lifetime_ms > put.lifetime_ms / 2);
+  CHECK(first->keys[0]->expires_unix_ms > first->keys[0]->lifetime_ms);
+  CHECK(first->keys[1]->lifetime_ms == 0);
+  CHECK(first->keys[1]->expires_unix_ms == 0);
   scan.value = first->value;
   scan.value_bytes = first->value_bytes;
   scan.flags = WHALE_KEYS_ONLY;

@@ -100,13 +100,13 @@ class BesideTest(TestCase):
             "print([bool(calls(library)) for library in (b'0.9.0', b'0.20.0', b'0.21.0')])"),
             "[False, False, True]\n")
 
-    def test_package_refuses_a_library_from_before_0_21(self):
-        for library in "0.20.0", "0.9.0":
+    def test_package_refuses_a_library_from_before_0_22(self):
+        for library in "0.21.0", "0.9.0":
             (self.directory / "libwhale.so.0").write_bytes(with_release("libwhale.so.0", library))
             refused = run("env", f"LD_LIBRARY_PATH={self.directory}",
                           f"PYTHONPATH={ROOT}/client/python", sys.executable, "-B", "-c",
                           "import whale", code=1)
-            self.assertIn(f"0.21.0 or later, and has found {library}", refused.stderr.decode())
+            self.assertIn(f"0.22.0 or later, and has found {library}", refused.stderr.decode())
 
 
 if __name__ == "__main__":

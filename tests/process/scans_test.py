@@ -117,6 +117,27 @@ class ScansTest(unittest.TestCase):
         with self.assertRaisesRegex(whale.InvalidArgument, "4097 bytes"):
             next(self.client.keys("k" * 4097))
 
+    def test_entries_have_their_ttls_and_stay_tuples_of_five(self):
+        self.start()
+        # The longest value is left out of its page, and fetched by a get.
+        for key, value in (("a", ""), ("b", "v"), ("c" * 4096, "v" * 2048), ("d", "v" * 5000)):
+            self.client.put(key, value, ttl=None if key == "b" else 600)
+
+        async def scan_in_a_loop():
+            async with aio.connect(self.cluster.address, timeout=60) as client:
+                return [entry async for entry in client.scan()]
+
+        for entries in (list(self.client.scan()), list(self.client.scan(keys_only=True)),
+                        asyncio.run(scan_in_a_loop())):
+            self.assertEqual([entry.ttl is None for entry in entries], [False, True, False, False])
+            for entry in entries:
+                key, _, version, _, _ = entry
+                head = self.client.head(key)
+                self.assertTrue(entry.is_ttl_known)
+                self.assertEqual(version, head.version)
+                self.assertAlmostEqual(entry.ttl or 0, head.ttl or 0, delta=60)
+                self.assertAlmostEqual(entry.expires or 0, head.expires or 0, delta=10)
+
     def test_listings_use_the_sorted_copy_and_never_build_it(self):
         self.start()
         self.load(b"a", 5000)

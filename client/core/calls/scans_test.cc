@@ -112,6 +112,34 @@ TEST_F(ScansTest, LongValuesAreFetchedAndKeysThatAreGoneAreDropped) {
   EXPECT_EQ((*scanned)->entries[1].version, 99U);
 }
 
+// The second page is that of a server from before wire::kWithTtls.
+TEST_F(ScansTest, TtlIsUnknownOnlyWhereAServerHasNotToldIt) {
+  Connect();
+  const auto scanned = Scan();
+  const SentRequest first = TakeOne();
+  EXPECT_NE(first.header.flags & wire::kWithTtls, 0);
+  Reply(first, Result::kOk, 0,
+        ScanPageOf(kAll,
+                   {{.key = "a", .value = "v", .lifetime = absl::Seconds(7)},
+                    {.key = "b"}},
+                   wire::kScanHasTtls));
+  Reply(TakeOne(), Result::kOk, 0,
+        ScanPageOf(kAll, {{.key = "c"}, {.key = "d", .value_bytes = 3000}}, 0));
+  Reply(
+      TakeOne(), Result::kOk, 0,
+      ScanPageOf(kAll, {{.key = "e"}}, wire::kScanHasTtls | wire::kScanEnded));
+  Reply(TakeOne(), Result::kOk, 99, "fetched");
+  ASSERT_TRUE(scanned->ok());
+  std::vector<std::optional<absl::Duration>> ttls;
+  for (const ScanEntry& entry : (*scanned)->entries) {
+    ttls.push_back(entry.lifetime);
+  }
+  const absl::Duration stays = absl::InfiniteDuration();
+  EXPECT_THAT(ttls,
+              ElementsAre(absl::Seconds(7), stays, std::nullopt, stays, stays));
+  EXPECT_EQ((*scanned)->entries[0].value, "v");
+}
+
 TEST_F(ScansTest, PageFromAheadOfTheMapIsAskedForAgain) {
   Connect();
   const auto scanned = Scan();

@@ -1,5 +1,5 @@
 // Ordered scans: the keys of a range in ascending byte order, with their
-// values.
+// values and TTLs.
 //
 //   for (const auto& entry : whale::ScanRange(*client, {.prefix = "user/"})) {
 //     if (!entry.ok()) return entry.status();
@@ -64,6 +64,11 @@ struct ScanEntry {
   uint64_t version = 0;
   uint32_t value_bytes = 0;  // also with `keys_only`
   bool typed = false;        // as in WriteOptions
+  // As in ReadResult, so both are infinite if the key stays. They are empty if
+  // the key has come from a server of release 0.21, whose scans do not tell
+  // TTLs. Client::Head tells them at any server.
+  std::optional<absl::Duration> lifetime = {};
+  std::optional<absl::Time> expires = {};
 };
 
 struct ScanResult {

@@ -39,7 +39,8 @@ class Operation(Structure):
 class Key(Structure):
     _fields_ = [("key", c_void_p), ("key_bytes", c_size_t),
                 ("version", c_uint64), ("value_bytes", c_uint64),
-                ("value", c_void_p), ("typed", c_int)]
+                ("value", c_void_p), ("typed", c_int),
+                ("lifetime_ms", c_int64), ("expires_unix_ms", c_int64)]
 
 
 class Result(Structure):
@@ -148,9 +149,9 @@ _brief = ctypes.PyDLL(_PATH)
 
 version = _function(_brief, "whale_version", c_char_p)
 _RELEASE: str = version().decode()
-if [int(number) for number in _RELEASE.split(".")[:2]] < [0, 21]:
+if [int(number) for number in _RELEASE.split(".")[:2]] < [0, 22]:
     raise ImportError(
-        f"this package needs libwhale.so.0 of release 0.21.0 or later, and has found {_RELEASE}. "
+        f"this package needs libwhale.so.0 of release 0.22.0 or later, and has found {_RELEASE}. "
         "Upgrade Whale's Debian package, or install the wheel, which contains the library")
 
 connect = _function(_waits, "whale_connect", c_int, POINTER(c_char_p),

@@ -61,6 +61,12 @@ class Columns:
         # The upper half of its word is padding.
         return [word & 0xffffffff != 0 for word in self._column(Key.typed)]
 
+    def lifetimes_ms(self) -> List[int]:
+        return self._column(Key.lifetime_ms)
+
+    def expiries_ms(self) -> List[int]:
+        return self._column(Key.expires_unix_ms)
+
     def _column(self, member: Any) -> List[int]:
         return self._words[member.offset // _WORD_BYTES::self._step].tolist()
 

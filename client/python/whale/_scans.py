@@ -1,24 +1,53 @@
 """Ordered scans, and the listing by prefix that uses them where it is free."""
+from collections import namedtuple
 from ctypes import sizeof
 from typing import Any, Dict, List, NamedTuple, Optional, Set, Tuple
 
 from . import _library as lib
 from ._elements import fields_of, members_of
+from ._errors import FailedPrecondition
 from ._pages import Columns, rows_of
+from ._reads import seconds_of
 from ._requests import MAX_KEY_BYTES, RAISES, Data, Request, to_bytes, unsigned
 
 _ENTRIES_PER_CALL = 1000
+_TTL_UNKNOWN = (1 << 64) - 1  # WHALE_TTL_UNKNOWN, as Columns reads it
 
 # The keys of a scan or a walk, and where it continues. b"" is the end.
 KeysPage = Tuple[List[bytes], bytes]
 
 
-class ScanEntry(NamedTuple):
+class ScanEntry(namedtuple("ScanEntry", "key value version value_bytes typed", defaults=[False])):
+    """A tuple of five members. `ttl` and `expires` are attributes beside them, which
+    neither count for equality nor survive _replace()."""
     key: bytes
     value: bytes  # b"" with keys_only
     version: int
     value_bytes: int  # also with keys_only
-    typed: bool = False  # see Put
+    typed: bool  # see Put
+    _times_ms = (0, 0)  # only the entries of keys with a TTL have their own
+
+    @property
+    def ttl(self) -> Optional[float]:
+        """As ReadResult.ttl. Raises FailedPrecondition unless `is_ttl_known`."""
+        return self._seconds(0)
+
+    @property
+    def expires(self) -> Optional[float]:
+        """As ReadResult.expires. Raises FailedPrecondition unless `is_ttl_known`."""
+        return self._seconds(1)
+
+    @property
+    def is_ttl_known(self) -> bool:
+        """False only if a server of release 0.21 has served the scan."""
+        return self._times_ms[0] != _TTL_UNKNOWN
+
+    def _seconds(self, place: int) -> Optional[float]:
+        if not self.is_ttl_known:
+            raise FailedPrecondition(
+                "this key has come from a server of release 0.21, whose scans do not tell TTLs; "
+                "call head() for it, or upgrade that server")
+        return seconds_of(self._times_ms[place])
 
     def fields(self) -> Dict[bytes, bytes]:
         """As ReadResult.fields(). The scan must not be keys_only."""
@@ -36,10 +65,14 @@ class ScanPage(NamedTuple):
 
 def _scan_page(result: Any) -> ScanPage:
     page = Columns(result)
-    return ScanPage(
-        rows_of(ScanEntry, page.keys(), page.values(), page.versions(), page.value_lengths(),
-                page.typed()),
-        lib.bytes_at(result.value, result.value_bytes))
+    entries = rows_of(ScanEntry, page.keys(), page.values(), page.versions(),
+                      page.value_lengths(), page.typed())
+    lifetimes = page.lifetimes_ms()
+    if any(lifetimes):
+        for entry, times in zip(entries, zip(lifetimes, page.expiries_ms())):
+            if times[0]:
+                entry._times_ms = times
+    return ScanPage(entries, lib.bytes_at(result.value, result.value_bytes))
 
 
 def _keys_page(result: Any) -> KeysPage:

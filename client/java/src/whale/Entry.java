@@ -35,9 +35,20 @@ public final class Entry {
     return version;
   }
 
-  /** Returns the time until the key expires. It is empty without a TTL, and always after a scan. */
+  /**
+   * Returns the time until the key expires. It is empty without a TTL, and also unless {@link
+   * #isTtlKnown}.
+   */
   public Optional<Duration> ttl() {
-    return ttlMs == 0 ? Optional.empty() : Optional.of(Duration.ofMillis(ttlMs));
+    return ttlMs <= 0 ? Optional.empty() : Optional.of(Duration.ofMillis(ttlMs));
+  }
+
+  /**
+   * Returns false only after a scan at a server of release 0.21, whose scans do not tell TTLs.
+   * {@link Client#head} tells them at any server.
+   */
+  public boolean isTtlKnown() {
+    return ttlMs >= 0;
   }
 
   /** Returns true if the value encodes a structure, such as a hash of {@link Records}. */

@@ -32,9 +32,16 @@ final class Native {
   static final int OUTCOME_NOT_APPLIED = 1;
   static final int OUTCOME_APPLIED = 2;
 
+  // initialize() sets it. With an older library, all scanned keys would seem to have no TTL.
+  private static boolean hasScanTtls;
+
   static {
     NativeLibrary.load();
     initialize();
+    if (!hasScanTtls) {
+      throw new UnsatisfiedLinkError("libwhale_jni.so is from before 0.22.0, and too old for this "
+          + "whale.jar; upgrade Whale's package, or use the jar that is installed with it");
+    }
   }
 
   private Native() {}
