@@ -18,7 +18,7 @@ size_t JoinScans(std::span<ListKeys* const> scans,
   for (const ListKeys* scan : scans) {
     WHALE_DCHECK(scan->key == first.key && scan->scan_limit > 0);
     const Replica& replica = *replicas[scan->from.shard];
-    if (replica.sorted_keys() == nullptr) return 0;
+    if (replica.state().sorted_keys() == nullptr) return 0;
     const HashRange& range = replica.keys().served();
     part += static_cast<double>(range.last - range.first) * 0x1p-64;
   }
@@ -42,7 +42,7 @@ size_t JoinScans(std::span<ListKeys* const> scans,
   };
   for (const ListKeys* scan : scans) {
     heap.push_back(&places.emplace_back(
-        replicas[scan->from.shard]->sorted_keys()->Seek(first.key)));
+        replicas[scan->from.shard]->state().sorted_keys()->Seek(first.key)));
     place_last();
   }
   size_t visited = 1;

@@ -31,6 +31,8 @@ class PrimaryReads {
   // Answers a write that had no effect. The record that it observed is
   // committed.
   void AnswerNoEffect(const primary::WaitingReply& reply);
+  // Returns true if gets wait until a time record is committed.
+  bool awaits_time() const { return !for_time_.empty(); }
   void Stop();
 
  private:
@@ -39,6 +41,7 @@ class PrimaryReads {
     Get get;
     std::string key;
     Lsn record;
+    int64_t since_ns = 0;
   };
 
   void Answer(const Get& get);

@@ -171,7 +171,14 @@ class TopTest(TestCase):
             row["key"] for row in frame["slowest"]] == ["stuck"])["slowest"][0]
         self.assertEqual([slowest[name] for name in ("request", "server", "wait", "still_waiting")],
                          ["put", primary, "commit", True])
+        self.next_frame("the backup's name", lambda frame: any(
+            row["waited_for"] == backup and row["duration_us"] > 100_000
+            for row in frame["slowest"]))
         self.cluster.resume(backup)
+        wait_for("the counter", lambda: self.cluster.samples(
+            primary, r'whale_slow_requests_total\{wait="commit"\}')[0] > 0)
+        wait_for("the line", lambda: f"from server {backup} (commit)" in self.cluster.log(primary))
+        self.assertNotIn("stuck", self.cluster.log(primary))
         self.next_frame("its end", lambda frame: not frame["missing"] and not frame["slowest"])
 
     def test_status_names_a_skewed_shard_but_no_key(self):

@@ -25,6 +25,7 @@ struct ServerSample {
 struct TopRow {
   wire::SampleRow sample;  // from the server that has counted the most
   uint32_t server = 0;
+  uint64_t waited_for = 0;  // of a request: a server; 0: none is named
   // Per second, at all servers.
   double reads = 0;
   double writes = 0;

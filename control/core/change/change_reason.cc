@@ -11,6 +11,7 @@
 #include "control/core/members/links.h"
 #include "control/core/members/member_health.h"
 #include "control/core/members/membership.h"
+#include "control/core/members/successor.h"
 #include "control/core/state/next_policy.h"
 #include "control/core/state/shard_plan.h"
 #include "control/core/view/peer_leases.h"
@@ -96,6 +97,8 @@ std::optional<std::string> WhyChange(const ShardView& view) {
   if (!serves || must_not_stop) return std::nullopt;
   if (auto why = WhySplitChanges(view)) return why;
   if (state.damaged_since_ns != 0) return WhyReplaceDamaged(view);
+  // A missing replica matters more than a pause of scans.
+  if (AwaitsSortedKeys(view) && Joining(view).empty()) return std::nullopt;
   if (auto why = WhyMembersChange(view)) return why;
   if (auto why = WhyReorder(view)) return why;
   if (state.wanted_primary != 0) {

@@ -46,8 +46,8 @@ class ShardMachine {
   // because of that: both take part, and `by` serves.
   bool NoteDeadConnection(const ClusterView& cluster, const ServerState& by,
                           const ServerState& about);
-  // The next change, which begins at once, makes `server` the primary. The wish
-  // is forgotten if the server cannot lead then.
+  // The next change makes `server` the primary. It waits only for that server's
+  // sorted keys. The wish is forgotten if the server cannot lead then.
   void WantPrimary(uint32_t server) { state_.wanted_primary = server; }
   // Forgets all, as a new leader would.
   void Forget() { state_ = {}; }
