@@ -343,7 +343,7 @@ def released() -> tuple[str, set[str]]:
 def record(whale: str, source: Path, library: str) -> None:
     release = run(whale, "--version").stdout.decode().split()[1]
     facts = interface_rules.promised(collect(whale, source, library),
-                                     interface_rules.shown_by_manual(source))
+                                     interface_rules.shown_by_manual(source), released()[1])
     RELEASED.write_text("".join(line + "\n" for line in [f"release {release}", *sorted(facts)]))
 
 

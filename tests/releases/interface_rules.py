@@ -2,8 +2,9 @@
 
 The first word of a fact is its kind, which belongs to one of three contracts:
 
-- Users' programs rely on what the manual shows. Such a fact may go or change if the changelog
-  names it under the heading "Breaking changes" of the coming release.
+- Users' programs rely on what the manual shows, or what that of an earlier release has shown. Such
+  a fact may go or change if the changelog names it under the heading "Breaking changes" of the
+  coming release.
 - Processes and libraries of the last release run beside the new ones, and rely on BETWEEN_RELEASES
   whatever the manual shows. The same rule applies, and a field may also go if its number is
   reserved.
@@ -56,7 +57,7 @@ def names_in_code(markdown: str) -> set[str]:
 
 
 def shown_by_manual(source: Path) -> set[str]:
-    pages = [source / "README.md", *source.glob("docs/*.md"), *source.glob("docs/reference/*.md")]
+    pages = [source / "README.md", *source.glob("docs/*.md")]
     return {name for page in pages for name in names_in_code(page.read_text())}
 
 
@@ -67,10 +68,15 @@ def named_as_breaking(changelog: str, last_release: str) -> set[str]:
     return names_in_code(re.sub(r"^(\|.*\|)[^|\n]*\|$", r"\1", notes, flags=re.M))
 
 
-def promised(facts: Iterable[str], shown: set[str]) -> set[str]:
-    """A page often shows a field or a key without the name of its message or command."""
+def promised(facts: Iterable[str], shown: set[str], released: set[str]) -> set[str]:
+    """A page often shows a field or a key without the name of its message or command.
+
+    What the last release promised stays promised, even if no page shows it any longer.
+    """
+    subjects = {(fact.split()[0], subject(fact)) for fact in released}
     return {fact for fact in facts
             if fact.split()[0] in ("stored", *BETWEEN_RELEASES, *LIBRARIES)
+            or (fact.split()[0], subject(fact)) in subjects
             or shown.issuperset(subject(fact)[1:] or subject(fact))}
 
 

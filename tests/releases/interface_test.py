@@ -83,7 +83,12 @@ class RulesTest(unittest.TestCase):
                     "stored StoredState.revision uint64 = 2", "wire Directive 1 uint64"}
         others = {"flag whale get --quiet", "flag whale put --json", "json get: .key string",
                   "route server /healthz", "field ServerReport.incarnation uint64 = 2"}
-        self.assertEqual(interface_rules.promised(promised | others, shown), promised)
+        self.assertEqual(interface_rules.promised(promised | others, shown, set()), promised)
+
+    def test_promise_outlives_the_page_that_showed_it(self):
+        facts = without("load --timeout = ") | {"default whale load --timeout = 9s"}
+        self.assertEqual(
+            interface_rules.promised(facts | {"flag whale get --new"}, set(), RELEASED), facts)
 
     def test_stored_field_never_goes(self):
         for new in ("reserved 7;", "uint32 next_client = 7;", "uint64 next_client = 700;"):
