@@ -9,7 +9,7 @@ set -uo pipefail
 whale=$(realpath "$1")
 : "${coordinators:?}"
 deploy=$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../../deploy
-readme=$deploy/../docs/one_machine.md
+readme=$deploy/../docs/configuration.md
 as_host=$deploy/../tests/support/as_host.sh
 # shellcheck disable=SC2034
 readonly whale readme deploy as_host HOSTS=4
@@ -95,7 +95,7 @@ start_on() { # HOST NAME COMMAND...
 unplug() { on switch ip link set "port$1" down; }  # HOST, without a word
 plug_in() { on switch ip link set "port$1" up; }   # HOST
 
-# Starts a command of docs/one_machine.md on a host, with a folder of its own.
+# Starts a command of docs/configuration.md on a host, with a folder of its own.
 start_line() { # HOST LINE
   local words line=${2//\/srv\/cluster/\/var\/tmp}
   read -ra words <<<"${line//\/var\/tmp/$work/$1}"

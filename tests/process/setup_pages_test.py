@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""Runs examples of docs/configuration.md, docs/checklist.md, docs/backups.md and docs/bugs.md.
+"""Runs examples of the pages on configuration, deployment, backups and troubleshooting.
 
   setup_pages_test.py WHALE [TEST...]
 
@@ -24,9 +24,14 @@ from support.examples import as_trial, blocks_of  # noqa: E402
 TOOLS = Path(sys.argv.pop(1)).resolve().parent
 PORT = reserve_ports()
 (SETTINGS,) = blocks_of("configuration.md", "toml")
-START, *CHANGES, STOP = blocks_of("configuration.md", "sh")
+# The last block starts another cluster.
+START, *CHANGES, STOP, _ = blocks_of("configuration.md", "sh")
 # The other pages expect a shell in which `whale` reaches the cluster without flags.
 CONNECT = "export WHALE_CLUSTER=127.0.0.1:7700\n"
+
+
+def commands_of(block: str) -> list[str]:
+    return [command.text for command in manual.commands_of(manual.all_blocks()[block])]
 
 
 class PagesTest(unittest.TestCase):
@@ -58,15 +63,16 @@ class PagesTest(unittest.TestCase):
         self.assertTrue((self.work / "server1/pool").exists())
 
     def test_checklist_passes_except_that_one_host_is_not_enough(self):
-        status, host_loss, verify = blocks_of("checklist.md", "sh")
-        self.follow(START, CONNECT, status,
-                    f'{host_loss.strip()} || echo "exit code $?"\n# exit code 1\n',
-                    re.sub(r"--seconds \d+", "--seconds 1", verify), STOP)
+        wait, status, host_loss = commands_of("deploy#before-production/1")
+        (verify,) = commands_of("deploy#before-production/2")
+        self.follow(START, CONNECT,
+                    f"{wait}\n{status}\n# healthy: every shard serves with all its replicas\n",
+                    f'{host_loss} || echo "exit code $?"\n# exit code 1\n',
+                    re.sub(r"--seconds \d+", "--seconds 1", f"{verify}\n"), STOP)
 
     def test_deleted_keys_come_back_and_later_writes_stay(self):
-        blocks = manual.all_blocks()
-        (command,) = manual.commands_of(blocks["backups#get-back-deleted-keys/1"])
-        step = command.text.replace("DIRECTORY", "backups").replace("NUMBER", "1")
+        (command,) = commands_of("backups#get-back-deleted-keys/1")
+        step = command.replace("DIRECTORY", "backups").replace("NUMBER", "1")
         self.follow(START, CONNECT, "whale put user/a old; whale put user/b old\n",
                     "whale backup backups; whale delete --prefix user/; whale put user/b new\n",
                     f'{step} || echo "exit code $?"\n# exit code 2\n', "whale dump after.tsv\n")
@@ -74,7 +80,7 @@ class PagesTest(unittest.TestCase):
                               ["greeting\thello", "user/a\told", "user/b\tnew"])
 
     def test_bug_report_has_the_state_and_no_keys_or_values(self):
-        collect, check_pool = blocks_of("bugs.md", "sh")
+        collect, check_pool = blocks_of("troubleshooting.md", "sh")
         self.follow(START, CONNECT, collect, STOP, "POOL=server1/pool\n", check_pool)
         report = {file.name: file.read_text() for file in (self.work / "whale-report").iterdir()}
         self.assertIn("verdict", json.loads(report["status.json"]))

@@ -79,9 +79,9 @@ for door in "2379 /version" "2380 /members"; do
     [[ $(ask_etcd "$etcd_port" "$path" $caller) == 000 ]] || fail "$etcd_port admits $caller"
   done
 done
-exports=$(sed -n 's/^    host1# \(export ETCDCTL_\)/\1/p' "${readme%/*}/reference/repairs.md")
+exports=$(sed -n 's/^    host1# \(export ETCDCTL_\)/\1/p' "${readme%/*}/recovery.md")
 shell_on 1 "$exports; etcdctl get --prefix /whale --keys-only | grep -q state" ||
-  fail "etcdctl does not work as docs/reference/repairs.md says"
+  fail "etcdctl does not work as docs/recovery.md says"
 # shellcheck disable=SC2016
 shell_on 1 'for file in tokens {server,gateway,backup}.token client.toml; do
   ! setpriv --reuid etcd --regid etcd --init-groups test -r /etc/whale/$file || exit; done

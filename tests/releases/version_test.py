@@ -24,6 +24,8 @@ def preprocess(text):
 MAJOR, MINOR, PATCH = map(int, preprocess(
     "WHALE_VERSION_MAJOR WHALE_VERSION_MINOR WHALE_VERSION_PATCH"))
 RELEASE = f"{MAJOR}.{MINOR}.{PATCH}"
+# The rows of the manual's table, newest first.
+RELEASES = re.findall(r"^\| (\d+\.\d+\.\d+) ", (ROOT / "docs/operations.md").read_text(), re.M)
 
 
 class VersionTest(unittest.TestCase):
@@ -40,12 +42,10 @@ class VersionTest(unittest.TestCase):
             self.assertIn(line, path.read_text().splitlines(), path)
 
     def test_table_of_releases_begins_with_it(self):
-        page = (ROOT / "docs/releases.md").read_text()
-        self.assertEqual(re.search(r"^\| (\d\S+)", page, re.M)[1], RELEASE)
+        self.assertEqual(RELEASES[0], RELEASE)
 
     def test_maven_repository_has_each_release_with_a_jar(self):
-        releases = re.findall(r"^\| (\d\S+)", (ROOT / "docs/releases.md").read_text(), re.M)
-        self.assertIn(f"set(maven_versions {' '.join(releases[releases.index('0.16.0')::-1])})",
+        self.assertIn(f"set(maven_versions {' '.join(RELEASES[RELEASES.index('0.16.0')::-1])})",
                       (ROOT / "client/java/CMakeLists.txt").read_text().splitlines())
 
     def test_programs_can_ask_for_this_or_an_earlier_release(self):

@@ -107,7 +107,7 @@ backup:
   # How many of those subdirectories to keep; 0: all. Each cluster also keeps its newest one with
   # a verified backup that is not partial, and so does each open break.
   keepFull: 0
-  # Ids of breaks that the next backup closes, such as "3.17" (docs/reference/backups.md).
+  # Ids of breaks that the next backup closes, such as "3.17" (docs/backups.md).
   closeBreak: ""
   # Of backup and restore, which hold the keys of one shard in memory.
   resources: {}
