@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""Runs the examples of docs/cache.md. Only the ports and the timeouts differ.
+"""Runs the examples of "Run a cache" in docs/durability.md. Only the ports and the timeouts differ.
 
   cache_page_test.py WHALE [TEST...]
 """
@@ -27,8 +27,9 @@ class CachePageTest(TestCase):
                    script.replace("6379", str(GATEWAY)), code=code).stdout.decode()
 
     def test_page(self):
-        fill, inspect, switch = blocks_of("cache.md", "sh")
-        flags = shlex.split(command_of("cache.md", "dev "))[2:]
+        # The page's `sh` blocks belong to another cluster, and python_tutorial_test.py runs them.
+        fill, inspect, switch = blocks_of("durability.md", "bash")
+        flags = shlex.split(command_of("durability.md", "dev "))[2:]
         cluster = self.enterContext(DevCluster(WHALE, self.directory, PORT, *flags))
         cluster.start_gateway(GATEWAY, "--timeout", "60s")
 
