@@ -75,8 +75,8 @@ constexpr ShardId ShardOfHash(uint64_t hash, uint32_t first, uint32_t count) {
   return ShardId(static_cast<uint16_t>(shard));
 }
 
-// How far the splits of a cluster are (docs/internals/splitting.md). The counts
-// only grow, and named >= routed >= kept >= named - 1.
+// How far the splits of a cluster are (control/core/split/README.md). The
+// counts only grow, and named >= routed >= kept >= named - 1.
 struct ShardCounts {
   uint32_t first = 1;   // when the cluster was formed
   uint32_t named = 1;   // in the map, and visited by lists

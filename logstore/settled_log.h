@@ -1,5 +1,5 @@
 // The settled records of one shard on this server: those below the floor, in a
-// set of slots whose order means nothing (docs/internals/cleaning.md, section
+// set of slots whose order means nothing (replica/README.md, section
 // 10).
 //
 // There are two kinds of slots: segments that the floor has passed, and slots

@@ -6,7 +6,7 @@
 // one. So in the worst packing, the largest records cause one gap each.
 //
 // Both results depend only on which records are live, and not on the order in
-// which they came. docs/internals/cleaning.md shows why the cleaner can always
+// which they came. replica/README.md shows why the cleaner can always
 // reach that packing.
 //
 // Thread-safety: none.

@@ -1,4 +1,4 @@
-// What the pacer advises the commit path to do (docs/internals/pacing.md).
+// What the pacer advises the commit path to do (primary/README.md).
 //
 // Every value is safe. The commit path clamps the advice to what the protocol
 // allows, so bad advice can only make writes slow. The simulator checks that

@@ -1,5 +1,5 @@
 // Keeps the notes of a shard's sessions within half a slot
-// (docs/internals/cleaning.md, section 10).
+// (replica/README.md, section 10).
 //
 // A replica must write these notes before it raises its floor, and it keeps one
 // slot free for them. With longer notes its log would stop for good. So the

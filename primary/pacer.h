@@ -1,5 +1,5 @@
 // Decides when, how much and by which route a primary sends
-// (docs/internals/pacing.md).
+// (primary/README.md).
 //
 // The pacer is shown copies of positions, and keeps its current advice. It
 // cannot reach a link, the log or the committer, so no change here can affect

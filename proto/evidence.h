@@ -1,5 +1,5 @@
 // Thresholds on which servers and the coordinator agree, for the evidence in
-// reports (docs/internals/health.md).
+// reports (control/core/health/README.md).
 #ifndef WHALE_PROTO_EVIDENCE_H_
 #define WHALE_PROTO_EVIDENCE_H_
 

@@ -1,5 +1,5 @@
 // The records of a range of hashes on their way from the parent of a split to
-// its child (docs/internals/splitting.md).
+// its child (control/core/split/README.md).
 //
 // The copy has two parts, which take turns. *Keys*: lost values, and the newest
 // record of each key if that is below the LSN at which the copy began. *Run*:

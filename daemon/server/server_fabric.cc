@@ -287,7 +287,7 @@ absl::StatusOr<fabric::Opened> OpenServerFabric(
   WHALE_ASSIGN_OR_RETURN(open.verbs, fabric::ParseVerbsOptions(options.verbs));
   WHALE_RETURN_IF_ERROR(SetMemory(domain, &open.verbs));
   if (open.name.starts_with("verbs")) {
-    // Servers poll memory that a NIC writes (docs/internals/memory_model.md).
+    // Servers poll memory that a NIC writes (fabric/README.md).
     if (kIsArm) {
       return absl::UnimplementedError(
           "on arm64, servers cannot use verbs, because the CPU may see a NIC's "

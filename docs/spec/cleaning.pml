@@ -1,4 +1,4 @@
-/* Tombstones at one replica that gathers its own records (cleaning.md, section
+/* Tombstones at one replica that gathers its own records (replica/README.md, section
    10).
 
    A slot holds put(k), delete(k), and a put of another key, which stays for good.

@@ -1,4 +1,4 @@
-/* A learner copies from backups (cleaning.md, "Learners").
+/* A learner copies from backups (replica/README.md, "Learners").
 
    The log has puts of two keys. Two backups announce and apply it at their own
    pace. The learner gets the newest record of each key below a limit from an

@@ -1,4 +1,4 @@
-/* Floors of the run (cleaning.md, section 10): how far each replica may let go of
+/* Floors of the run (replica/README.md, section 10): how far each replica may let go of
    its run, and which learner may become a member.
 
    Replicas 0 and 1 are members, 2 copies the primary's run and is taken in by a

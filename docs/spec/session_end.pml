@@ -1,5 +1,5 @@
 /* The primary may end a session at any time, also while its client waits for an
-   answer (protocol.md, section 9; cleaning.md, section 10).
+   answer (protocol.md, section 9; replica/README.md, section 10).
 
    The client sends one write. If the primary does not know the session, the
    client sends the write in a new session, unless an earlier attempt may have

@@ -1,4 +1,4 @@
-/* Splitting a shard (splitting.md).
+/* Splitting a shard (control/core/split/README.md).
 
    One key lies in the half that moves. A client writes it, with or without a
    TTL, and retries. The parent commits, replicates, cleans, fails over and

@@ -1,5 +1,5 @@
 /* The child of a split copies keys from backups of its parent, and the run from
-   the primary (splitting.md, "The copy").
+   the primary (control/core/split/README.md, "The copy").
 
    The parent's log has puts and deletes of one key that moves. Two backups apply
    it at their own pace. The child may drop a tombstone at any time.

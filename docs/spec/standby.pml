@@ -1,4 +1,4 @@
-/* Commands with --standby on one volume (docs/internals/volumes.md).
+/* Commands with --standby on one volume (volume/README.md).
 
    A command looks at the beat and the head, claims the beat by compare-and-put,
    and opens the volume if the head still has the owner that it saw. It may claim

@@ -1,4 +1,4 @@
-/* When a replica may drop a record that a newer one supersedes (cleaning.md,
+/* When a replica may drop a record that a newer one supersedes (replica/README.md,
    section 10).
 
    Two replicas have an old put of a key, and the primary orders a new one. Their

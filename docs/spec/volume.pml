@@ -1,4 +1,4 @@
-/* Writers of one volume (docs/internals/volumes.md).
+/* Writers of one volume (volume/README.md).
 
    Each writer opens the volume, commits transactions of one record, and folds
    them when it likes. It may stall between any two steps, which also covers its

@@ -5,7 +5,7 @@
 // connecting, in handing over descriptors, and in waking who sleeps. Peers are
 // processes of one machine that the socket's mode lets connect; they may die at
 // any instruction, and what they send is not believed.
-// docs/internals/memory_model.md says what a WRITE's completion means here:
+// fabric/README.md says what a WRITE's completion means here:
 // visible, and durable in the domain `process`. Where memory needs more, its
 // owner's worker flushes for its peers.
 //

@@ -2,7 +2,7 @@
 //
 // Requests travel as frames (frames.h). The peer's worker carries them out
 // inside its Poll and Wait, and there is no thread on the data path. So a peer
-// whose worker does neither answers nobody. docs/internals/memory_model.md says
+// whose worker does neither answers nobody. fabric/README.md says
 // what a WRITE's completion means here: visible.
 //
 // Thread-safety: as Fabric. Ownership: sockets and buffers belong to the fabric

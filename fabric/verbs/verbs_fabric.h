@@ -4,7 +4,7 @@
 // queue. Small or large, a WRITE goes from the caller's registered memory;
 // messages are written in place into registered buffers and flow by credits, so
 // that a receive queue cannot run empty. docs/hardware.md has the set-up of
-// hosts, and docs/internals/rdma.md the costs; docs/internals/memory_model.md
+// hosts, and fabric/verbs/README.md the costs; fabric/README.md
 // says what each completion proves.
 //
 // Thread-safety: as Fabric. Ownership: everything of the adapter belongs to

@@ -1,6 +1,6 @@
 // Decides how much of the primary's run a learner takes that it does not need.
 // Watches continue from those records if it becomes the primary
-// (docs/internals/cleaning.md, "History").
+// (replica/README.md, "History").
 //
 // They lie below the limit, so no source promises to keep them. A learner tries
 // once, and begins at the limit if it must restart again.

@@ -1,5 +1,5 @@
 // Shows the pacer copies of the primary's positions, and hands out its advice
-// (docs/internals/pacing.md). It only reads the commit path.
+// (primary/README.md). It only reads the commit path.
 //
 // Thread-safety: none. Ownership: all that it is given outlives it.
 #ifndef WHALE_NODE_PRIMARY_PACER_FEED_H_

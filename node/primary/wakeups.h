@@ -1,5 +1,5 @@
 // Decides when a primary wakes its backups, repeats the commit watermark, and
-// takes its next turn (docs/internals/pacing.md).
+// takes its next turn (primary/README.md).
 //
 // Deliveries are one-sided, so they do not wake a backup. A backup that sleeps
 // works off its deliveries on a timer. This class wakes it earlier whenever

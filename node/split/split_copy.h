@@ -1,4 +1,4 @@
-// A server's part in the copy of a split (docs/internals/splitting.md).
+// A server's part in the copy of a split (control/core/split/README.md).
 //
 // The child's primary asks the parent's for records, READs them and appends
 // them, one request at a time. If one server is both, it makes a call instead.

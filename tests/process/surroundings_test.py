@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""The table of surroundings in docs/internals/health.md, without the rows of the network.
+"""The table of surroundings in control/core/health/README.md, without the rows of the network.
 
 In each cell something beside the cluster is slow, hung, or refusing or full. Clients are served,
 or the status names the cause. Then a server is killed. The failover completes unless it needs

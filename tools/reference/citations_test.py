@@ -6,8 +6,9 @@ A citation has one of these forms, and may span lines:
     requests.md, section 14            that page has the section
     protocol, sections 4 and 5         one of the protocol's four pages has each section
     section 8, "Short logs"            the same, and the heading is within that section
-    cleaning.md, "History"             that page has the heading
+    replica/README.md, "History"       that page has the heading
     "Copy a namespace" in kubernetes.md
+    (replica/README.md)                that README exists
 
 The bold words that begin a paragraph count as a heading.
 """
@@ -19,7 +20,8 @@ from pathlib import Path
 
 from links_test import ROOT, SOURCES, files, prose
 
-PROTOCOL = "protocol.md", "reconfiguration.md", "cleaning.md", "requests.md"
+PROTOCOL = ("docs/internals/protocol.md", "docs/internals/reconfiguration.md",
+            "replica/README.md", "docs/internals/requests.md")
 PAGE = r"(?P<page>[\w/]+\.md)"
 TITLE = r'"[A-Z][^"]*"'
 TITLES = rf"(?P<titles>{TITLE}(?:(?:,| and) {TITLE})*)"
@@ -28,7 +30,9 @@ FORMS = [re.compile(form) for form in (
     rf"(?:{PAGE}, )?(?<!RFC \d{{4}}, )\b[Ss]ections? {NUMBERS}(?:, {TITLES})?",
     rf"{PAGE}, (?:section )?{TITLES}",
     rf"{TITLES} (?:in|of) {PAGE}",
-    rf"\bprotocol, (?:section )?{TITLES}")]
+    rf"\bprotocol, (?:section )?{TITLES}",
+    # links_test.py checks the other pages that are named without a heading.
+    r"(?<![\w/.$}-])(?P<page>(?:\w+/)+README\.md)")]
 
 
 def running_text(file):
@@ -54,8 +58,8 @@ def sections(text):
 def cited_texts(root, file, page):
     """A name without a directory may fit several pages. Without a name, the protocol is meant."""
     if page is None:
-        return ["\n".join(prose(root / "docs/internals" / name) for name in PROTOCOL)]
-    places = file.parent, root, root / "docs", root / "docs/internals", root / "docs/reference"
+        return ["\n".join(prose(root / path) for path in PROTOCOL)]
+    places = file.parent, root, root / "docs", root / "docs/internals"
     return [prose(place / page) for place in places if (place / page).is_file()]
 
 
@@ -80,7 +84,7 @@ def citations(root):
         for match in (match for form in FORMS for match in form.finditer(text)):
             parts = match.groupdict()
             numbers = re.findall(r"\d+", parts.get("numbers") or "")
-            titles = re.findall(r'"([^"]*)"', parts["titles"] or "")
+            titles = re.findall(r'"([^"]*)"', parts.get("titles") or "")
             yield (f"{file.relative_to(root)}: {match[0]}",
                    any(has_cited(cited, numbers, titles)
                        for cited in cited_texts(root, file, parts.get("page"))))
@@ -97,11 +101,11 @@ class CitationsTest(unittest.TestCase):
     def judge(self, comment):
         with tempfile.TemporaryDirectory() as directory:
             root = Path(directory)
-            (root / "docs/internals").mkdir(parents=True)
             texts = ("## 4. Commit\n\n**Cells.** A cell.\n", "## 8. Change\n\n### Short logs\n",
-                     "", "## Tickets\n")
-            for name, text in zip(PROTOCOL, texts):
-                (root / "docs/internals" / name).write_text(text)
+                     "## 10. Cleaning\n", "## Tickets\n")
+            for path, text in zip(PROTOCOL, texts):
+                (root / path).parent.mkdir(parents=True, exist_ok=True)
+                (root / path).write_text(text)
             (root / "a.cc").write_text(comment)
             return [is_right for _, is_right in citations(root)]
 
@@ -111,6 +115,8 @@ class CitationsTest(unittest.TestCase):
                         "/* (protocol,\n   sections 4 and 8) */",
                         '// (docs/internals/requests.md, "Tickets")',
                         '// (protocol, "Commit")',
+                        "// (protocol, section 10)",
+                        "// (replica/README.md)",
                         '"follow \\"Short "\n  "logs\\" in reconfiguration.md"'):
             self.assertEqual(self.judge(comment), [True], comment)
 
@@ -121,6 +127,7 @@ class CitationsTest(unittest.TestCase):
                         '// (protocol, section "Batches")',
                         '// (protocol.md, "Cells" and "Tickets")',
                         '// (gone.md, "Tickets")',
+                        "// (gone/README.md)",
                         '"follow \\"Long "\n  "logs\\" in reconfiguration.md"'):
             self.assertEqual(self.judge(comment), [False], comment)
 

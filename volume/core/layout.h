@@ -1,5 +1,5 @@
 // The keys of a volume, and the sizes of their values
-// (docs/internals/volumes.md).
+// (volume/README.md).
 #ifndef WHALE_VOLUME_CORE_LAYOUT_H_
 #define WHALE_VOLUME_CORE_LAYOUT_H_
 

@@ -1,5 +1,5 @@
 // Decides which of several commands with --standby writes a volume
-// (docs/internals/volumes.md, docs/spec/standby.pml).
+// (volume/README.md, docs/spec/standby.pml).
 //
 // The writer raises the counter of the beat. If the counter stalls, a standby
 // rewrites the beat unchanged. Once such writes have succeeded promptly for

@@ -1,5 +1,5 @@
 // `--balance load`: moves a primary, or later a replica, away from a server
-// that stays hot (docs/internals/health.md, "Moves by load").
+// that stays hot (control/core/health/README.md, "Moves by load").
 //
 // Each change, failure, copy or split begins the samples anew. A moved shard
 // rests for a while, and twice as long when it moves back.

@@ -1,5 +1,5 @@
 // An operator's request to split shards, and where the children go
-// (docs/internals/splitting.md). split_machine.h carries the plan out.
+// (control/core/split/README.md). split_machine.h carries the plan out.
 //
 // Thread-safety: pure functions.
 #ifndef WHALE_CONTROL_CORE_SPLIT_SPLIT_PLAN_H_

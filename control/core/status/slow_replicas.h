@@ -1,5 +1,5 @@
 // Finds the members that writes wait for, and whether their disk, CPU or link
-// is the cause (docs/internals/health.md).
+// is the cause (control/core/health/README.md).
 //
 // It only informs, so it needs far less evidence than an exclusion
 // (health/slowness.h).
