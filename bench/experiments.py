@@ -4,7 +4,7 @@
     experiments.py WHALE_REPLICATION [FLAG...]
 
 WHALE_REPLICATION is that program. The FLAGs go to it, and choose the hosts and the length of a
-run. Without any, the runs are simulated. docs/evaluation/experiments.md describes the loads.
+run. Without any, the runs are simulated. docs/replication.md describes the loads.
 """
 import shlex
 import subprocess

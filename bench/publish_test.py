@@ -17,17 +17,18 @@ from publishing.best_valkey import THREADED, keep_better
 from publishing.lab import Lab
 from publishing.loads import Shape
 from publishing.machine import wait_until_idle
-from publishing.pages import Manual, cell, headline_markdown, module_of, number
+from publishing.pages import Manual, cell, headline_markdown, module_of, number, render
 from publishing.rows import (LatencyContest, Median, Note, Percentile, Ratio, Row, headline,
                              summarize)
 from publishing.simulator import Case, Simulator
 from publishing.stores import Conditions, Store
-from publishing.wording import BY_MARKER, HEADLINE_GROUPS
+from publishing.wording import BY_MARKER, HEADLINE_ROWS, SUMMARY_SENTENCES
 from support.processes import Failure
-from tables import NAMES, breadth, one_sided
+from tables import NAMES, breadth, one_sided, sdks
 from tables.replication import RATE, Cell
 
 PAGES = ROOT / "README.md", *ROOT.glob("docs/**/*.md")
+SYNCED, PAUSE = "puts/s, on disk, 64 clients", "the primary crashes: pause of writes, s"
 
 
 def results_of(table, *rows, release=release_of_source()):
@@ -68,9 +69,10 @@ class RepositoryTest(unittest.TestCase):
                      for name in (*row["labels"], *row["labels"].values(), *row["figures"])}
             self.assertEqual(set(words) - names, set(), marker)
 
-    def test_each_row_of_the_readme_has_a_group(self):
-        self.assertCountEqual([row["labels"][""] for row in self.saved_rows("headline")],
-                              [saved for group in HEADLINE_GROUPS.values() for saved in group])
+    def test_each_row_and_sentence_of_the_readme_has_results(self):
+        saved = {row["labels"][""] for row in self.saved_rows("headline")}
+        self.assertLessEqual(set(HEADLINE_ROWS), saved)
+        self.assertLessEqual(set(SUMMARY_SENTENCES), set(HEADLINE_ROWS))
 
     def test_the_readmes_ratios_are_those_of_the_other_pages(self):
         readme, *others = (page.read_text() for page in PAGES)
@@ -82,7 +84,7 @@ class RepositoryTest(unittest.TestCase):
         own = {cell(row["figures"]["Whale to Valkey"]).removesuffix(", loss")
                for row in rows if "Whale to Valkey" in row["figures"]}
         ratios = set(re.findall(r"\| ([\d.]+ \([\d.]+–[\d.]+\)), (?:tie|\w+ wins)", readme))
-        self.assertGreater(len(ratios - own), 5)
+        self.assertEqual(len(ratios), len(HEADLINE_ROWS))
         for ratio in ratios - own:
             self.assertTrue(any(f"| {ratio}" in page for page in others), ratio)
 
@@ -96,8 +98,8 @@ class ManualTest(unittest.TestCase):
         self.manual, self.readme = Manual(self.root), self.root / "README.md"
         for table in NAMES:
             self.manual.write(table)
-        self.rows = [Row({"": "a"}, {"rate": Median([1234, 9999, 1])}, marker)
-                     for marker in ("deployed", "headline")]
+        self.rows = [Row({"": "a"}, {"rate": Median([1234, 9999, 1])}),
+                     headline(SYNCED, {"Whale": [1234], "Valkey": [617], "etcd": [50]})]
 
     def check(self, *tables):
         with contextlib.redirect_stdout(io.StringIO()) as output:
@@ -108,23 +110,35 @@ class ManualTest(unittest.TestCase):
                       self.readme.read_text())
         self.assertEqual((self.manual.differences(), self.check("deployed")[0]), ([], 1))
         self.manual.save("deployed", results_of("deployed", *self.rows))
-        self.assertIn(f"| a | 1,230 |\n\nAll rows were measured with Whale {release_of_source()} "
+        self.assertIn(f"| {HEADLINE_ROWS[SYNCED]} | 1,230 | 617 | 50 | 2.00 (2.00–2.00), Whale "
+                      f"wins |\n\nAll rows were measured with Whale {release_of_source()} "
                       "(commit abc, default build), Other 1.0 on 2 cores.\n<!-- /headline -->",
                       self.readme.read_text())
         self.assertEqual((self.check("deployed")[0], self.check(*NAMES)[0]), (0, 1))
 
     def test_tables_share_a_marker_and_keep_their_stamps(self):
         self.manual.save("deployed", results_of("deployed", *self.rows))
-        rows = [Row({"": "b"}, {"rate": Median([7])}, marker)
-                for marker in ("failover", "headline")]
+        rows = [Row({"": "b"}, {"rate": Median([7])}), headline(PAUSE, {"Whale": [7]})]
         for release, stamps in (release_of_source(), 1), ("0.1.0", 2):
             self.manual.save("failover", results_of("failover", *rows, release=release))
-            self.assertIn("| a | 1,230 |\n| b | 7 |\n", self.readme.read_text())
+            self.assertIn(f"wins |\n| {HEADLINE_ROWS[PAUSE]} | 7 |", self.readme.read_text())
             self.assertEqual(self.readme.read_text().count("abc, default build), Other 1.0 on"),
                              stamps)
 
+    def test_the_first_paragraph_quotes_the_results(self):
+        self.manual.save("deployed", results_of("deployed", *self.rows))
+        self.assertIn(SUMMARY_SENTENCES[SYNCED].format(Whale="1,230", Valkey=617, etcd=50),
+                      " ".join(self.readme.read_text().split()))
+
+    def test_the_readme_shows_only_the_chosen_rows(self):
+        other = headline("another row", {"Whale": [4321]})
+        self.manual.save("deployed", results_of("deployed", *self.rows, other))
+        self.assertNotIn("4,320", self.readme.read_text())
+        with self.assertRaisesRegex(Failure, "no rows for headline"):
+            self.manual.save("deployed", results_of("deployed", self.rows[0], other))
+
     def test_a_page_has_one_stamp_unless_its_tables_differ(self):
-        page, row = self.root / "docs/evaluation/benchmarks.md", Row({"": "a"}, {"b": Median([7])})
+        page, row = self.root / "docs/benchmarks.md", Row({"": "a"}, {"b": Median([7])})
         for table in "threads", "values":
             self.manual.save(table, results_of(table, row))
         self.assertEqual(page.read_text().count("commit abc"), 1)
@@ -145,6 +159,7 @@ class ManualTest(unittest.TestCase):
     def test_an_edited_figure_or_stamp_fails_the_check(self):
         self.manual.save("deployed", results_of("deployed", *self.rows))
         for file, old, new in ((self.readme, "| 1,230 |", "| 9,230 |"),
+                               (self.readme, "against 617", "against 17"),
                                (self.root / "docs/performance.md", "commit abc", "commit abd"),
                                (self.manual.file_of("deployed"), "1234", "9234")):
             text = file.read_text()
@@ -174,7 +189,7 @@ class ManualTest(unittest.TestCase):
             "late": Ratio([2], [1], "latency", lower_wins=True), "no contest": Ratio([1], [2])})))
         self.assertIn("| a | 2.00 (2.00–2.00) | 0.50 (0.50–0.50), loss | 2.00 (2.00–2.00), loss "
                       "| 0.50 (0.50–0.50) |\n",
-                      (self.root / "docs/evaluation/benchmarks.md").read_text())
+                      (self.root / "docs/benchmarks.md").read_text())
 
 
 class FiguresTest(unittest.TestCase):
@@ -237,7 +252,7 @@ class FiguresTest(unittest.TestCase):
 
     @staticmethod
     def verdict(ours, theirs, lower_wins=False):
-        row = headline("a", {"Whale": ours, "Valkey": theirs}, lower_wins)
+        row = headline(SYNCED, {"Whale": ours, "Valkey": theirs}, lower_wins)
         return headline_markdown(summarize("", [row])).rsplit("|", 2)[1].strip()
 
     def test_a_row_keeps_all_turns_of_the_better_valkey(self):
@@ -264,17 +279,28 @@ class FiguresTest(unittest.TestCase):
                                    (few, [low], None), (high, [few], None)):
             self.assertEqual(LatencyContest(ours, rivals, "p50").summarize().get("lost"), lost)
 
-    def test_the_losses_have_the_worst_row_of_each_feature_that_loses(self):
-        def losses(*rows):
-            return [tuple(row.labels.values()) for row in breadth.losses([
-                Row({"feature": feature, "interface": interface},
-                    {breadth.RATIO: Ratio(ours, [10] * 3, "rate")})
-                for feature, interface, ours in rows])]
+    def test_each_feature_shows_its_worst_case_and_counts_its_losses(self):
+        cases = (("put", "C++", [20] * 3), ("scan", "C++", [1, 2, 30]), ("get", "C++", [8] * 3),
+                 ("get", "Java", [5] * 3), ("put", "Java", [3] * 3), ("lock", "C++", [30] * 3))
+        results = results_of("breadth", *(
+            Row({"feature": feature, "interface": interface},
+                {breadth.RATIO: Ratio(ours, [10] * 3, "rate")}, "breadth-single")
+            for feature, interface, ours in cases))
+        self.assertEqual(render("breadth", {"breadth": results}).splitlines()[2:],
+                         ["| scan | C++ | 0.20 (0.15–1.60), tie | 0 of 1 |",
+                          "| put | Java | 0.30 (0.30–0.30), loss | 1 of 2 |",
+                          "| get | Java | 0.50 (0.50–0.50), loss | 2 of 2 |",
+                          "| lock | C++ | 3.00 (3.00–3.00) | 0 of 1 |"])
 
-        won, tied = ("put", "C++", [20] * 3), ("scan", "C++", [1, 2, 30])
-        self.assertEqual(losses(won, tied, ("get", "C++", [8] * 3), ("get", "Java", [5] * 3),
-                                ("put", "Java", [3] * 3)), [("put", "Java"), ("get", "Java")])
-        self.assertEqual(losses(won, tied), [("none",)])
+    def test_each_sdk_has_a_column(self):
+        results = results_of("sdks", *(
+            Row({"feature": "get", "one call": call, "interface": sdk},
+                {sdks.RATIO: Ratio([ours], [10], "rate")})
+            for call, sdk, ours in (("1 key", "C", 20), ("1 key", "Java", 5), ("7 keys", "C", 30))))
+        self.assertEqual(render("sdks", {"sdks": results}).splitlines(),
+                         ["| feature | one call | C | Java |", "| --- | --- | --- | --- |",
+                          "| get | 1 key | 2.00 (2.00–2.00) | 0.50 (0.50–0.50), loss |",
+                          "|  | 7 keys | 3.00 (3.00–3.00) |  |"])
 
     def test_curves_of_one_system_differ_in_all_but_color(self):
         for system in "Whale", "Valkey":

@@ -2,14 +2,18 @@
 import importlib
 import json
 import re
+import textwrap
 from pathlib import Path
 from types import ModuleType
 from typing import Mapping, Optional
 
-from publishing.rows import HEADLINE, HEADLINE_RATIO, Saved, is_tie
-from publishing.wording import BUILDS, HEADLINE_GROUPS, HEADLINE_SUBJECTS, shown
+from publishing.rows import HEADLINE, HEADLINE_RATIO, SUMMARY, Saved, is_tie
+from publishing.wording import BUILDS, HEADLINE_ROWS, HEADLINE_SUBJECTS, SUMMARY_SENTENCES, shown
 from support.processes import Failure
 from tables import NAMES
+
+# For each marker of the README, the words of the rows that it shows.
+README_WORDS = {HEADLINE: HEADLINE_ROWS, SUMMARY: SUMMARY_SENTENCES}
 
 
 def module_of(table: str) -> ModuleType:
@@ -65,17 +69,24 @@ def headline_cell(column: str, figures: Saved) -> str:
     return f"{cell(figure)}, {'Valkey' if 'lost' in figure else 'Whale'} wins"
 
 
+def with_words(marker: str, rows: list[Saved]) -> list[tuple[str, Saved]]:
+    """Returns the README's words and the figures of each row, in the README's order."""
+    figures = {row["labels"][""]: row["figures"] for row in rows}
+    return [(words, figures[name]) for name, words in README_WORDS[marker].items()
+            if name in figures]
+
+
 def headline_markdown(rows: list[Saved]) -> str:
-    """The README's table. A row that no group lists comes first, under its saved name."""
-    columns = columns_of(rows)
-    cells = {row["labels"][""]: [headline_cell(column, row["figures"]) for column in columns]
-             for row in rows}
-    grouped = []
-    for heading, titles in HEADLINE_GROUPS.items():
-        if own := [[title, *cells.pop(saved)] for saved, title in titles.items() if saved in cells]:
-            grouped += [[heading, *[""] * len(columns)], *own]
+    columns = sorted(columns_of(rows), key=lambda column: column == HEADLINE_RATIO)
     return as_table([shown(HEADLINE, name) for name in ("", *columns)],
-                    [[saved, *own] for saved, own in cells.items()] + grouped)
+                    [[title, *(headline_cell(column, figures) for column in columns)]
+                     for title, figures in with_words(HEADLINE, rows)])
+
+
+def summary_markdown(rows: list[Saved]) -> str:
+    sentences = (words.format_map({store: number(one["value"]) for store, one in figures.items()})
+                 for words, figures in with_words(SUMMARY, rows))
+    return textwrap.fill(" ".join(sentences), 120, break_on_hyphens=False) + "\n"
 
 
 def tables_by_setup(results_by_table: Mapping[str, Optional[Saved]]) -> dict[str, list[str]]:
@@ -132,22 +143,34 @@ def with_block(name: str, page: str, marker: str, block: str) -> str:
     return text
 
 
+def rows_at(marker: str, table: str, saved: list[Saved]) -> list[Saved]:
+    """Returns the rows that a page shows of this table at this marker."""
+    if marker in README_WORDS:
+        return [row for row in saved
+                if row["marker"] == HEADLINE and row["labels"][""] in README_WORDS[marker]]
+    if view := getattr(module_of(table), "VIEWS", {}).get(marker):
+        return list(view(saved))
+    return [row for row in saved if row["marker"] == marker]
+
+
 def render(marker: str, results_by_table: Mapping[str, Optional[Saved]]) -> str:
     measured = {table: saved for table, saved in results_by_table.items() if saved is not None}
     parts = [f"Not measured yet: run `bench/publish.py {table}`.\n"
              for table in results_by_table if table not in measured]
     rows, plots = [], []
     for table, results in measured.items():
-        if not (own := [row for row in results["rows"] if row["marker"] == marker]):
+        if not (own := rows_at(marker, table, results["rows"])):
             raise Failure(f"the results of {table} have no rows for {marker}; delete them, and "
                           "measure it again")
         rows += own
         if any("curve" in row for row in own):
-            plots.append(f"![{module_of(table).PLOT.title}](../plots/{table}.svg)\n")
+            plots.append(f"![{module_of(table).PLOT.title}](plots/{table}.svg)\n")
     if not rows:
         return "\n".join(parts)
     if marker == HEADLINE:
         return "\n".join([*parts, headline_markdown(rows), headline_stamps(measured)])
+    if marker == SUMMARY:
+        return "\n".join([*parts, summary_markdown(rows)])
     return "\n".join([*parts, markdown(marker, rows), *plots])
 
 
@@ -219,7 +242,7 @@ class Manual:
             text = with_block(name, texts.get(page) or page.read_text(), marker,
                               render(marker, results))
             # The README's table has its own stamp. Other pages have many tables, which share one.
-            if marker != HEADLINE:
+            if marker not in README_WORDS:
                 text = with_block(name, text, "stamps", stamps(of_page, text))
             texts[page] = text
         return texts

@@ -10,6 +10,8 @@ from support.processes import Failure
 MIN_REQUESTS_ABOVE = 20
 # The marker of the README's table, and its column of ratios.
 HEADLINE, HEADLINE_RATIO = "headline", "Whale to Valkey"
+# The marker of the sentences in the README's first paragraph, which quote that table.
+SUMMARY = "summary"
 
 Histogram = Sequence[Sequence[int]]  # pairs of a bucket's max nanoseconds and its count
 Saved = dict[str, Any]
@@ -135,7 +137,7 @@ class Row:
 
 def headline(title: str, samples: dict[str, list[float]], lower_wins: bool = False,
              shows_range: bool = False) -> Row:
-    """A row of the README's table. wording.py gives its group and its words."""
+    """A row that the README can show. wording.py says whether it does, and in which words."""
     figures: dict[str, Figure] = {name: Median(samples[name], shows_range)
                                   for name in ("Whale", "Valkey", "etcd") if name in samples}
     if "Valkey" in samples:

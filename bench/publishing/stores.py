@@ -1,4 +1,4 @@
-"""The one set-up of each store that tables compare. docs/evaluation/benchmarks.md explains it."""
+"""The one set-up of each store that tables compare. docs/benchmarks.md explains it."""
 import os
 from dataclasses import dataclass, field
 from pathlib import Path

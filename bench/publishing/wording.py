@@ -5,38 +5,36 @@ pages' words are kept apart from them, so that a label can be improved without m
 A name that is not listed here is shown as it was saved.
 """
 
-# The README's table: each group's heading, and its rows in their order.
-HEADLINE_GROUPS = {
-    "**Operations per second** (higher is better)": {
-        "puts/s, in memory, 64 clients": "Puts in memory, 64 clients, TLS",
-        "gets/s, in memory, 64 clients": "Gets in memory, 64 clients, TLS",
-        "puts/s, on disk, 64 clients": "Puts synced to disk, 64 clients, TLS",
-        "YCSB A (half are updates), 16 clients, per s":
-            "YCSB A (50 % updates) in memory, 16 clients",
-        "YCSB C (only reads), 16 clients, per s": "YCSB C (reads only) in memory, 16 clients",
-        "puts/s, shared memory, 1 client":
-            "Puts in memory, 1 client, over shared memory (Valkey: a Unix socket)"},
-    "**Seconds for which writes pause**, with one shard on disk (lower is better)": {
-        "the primary crashes: pause of writes, s": "The primary's process crashes",
-        "its host is lost": "The primary's host is lost",
-        "that host also led the coordinators":
-            "The primary's host is lost, along with the leading coordinator and etcd's leader"},
-    "**Write throughput as a fraction of the network link's speed** (higher is better)": {
-        "puts of 64 KiB on a full link: share of it for new values":
-            "Puts of 64 KiB in memory that saturate a slow link"},
-    "**Mean latency in ms across three emulated zones**, on disk (lower is better)": {
-        "three zones, on disk: YCSB A, ms": "YCSB A (50 % updates)",
-        "the same for B (95 % are reads)": "YCSB B (95 % reads)"},
-    "**p99 latency of puts in ms in those zones**, while one follower's disk stalls for 100 of "
-    "every 300 ms (lower is better)": {
-        "p99 of puts beside a stalling disk, `--syncs all`":
-            "Whale waits for every disk (the default)",
-        "p99 of puts beside a stalling disk, `--syncs majority`":
-            "Whale waits for two of three disks (`--syncs majority`)"}}
+# The README's table: the saved rows that it shows, in their order. The results have further rows
+# of this kind, so that another choice needs no new measurement.
+HEADLINE_ROWS = {
+    "puts/s, shared memory, 1 client":
+        "Puts per second on the one-sided path, over shared memory, 1 client",
+    "puts/s, on disk, 64 clients": "Puts per second, synced to disk, 64 clients, TLS",
+    "gets/s, in memory, 64 clients": "Gets per second, 64 clients, TLS",
+    "puts of 64 KiB on a full link: share of it for new values":
+        "Throughput of puts of 64 KiB, as a fraction of a slow link's speed",
+    "the primary crashes: pause of writes, s":
+        "Seconds for which writes pause when the primary crashes (lower is better)",
+    "p99 of puts beside a stalling disk, `--syncs all`":
+        "p99 latency of puts in ms across emulated zones, while one follower's disk keeps stalling "
+        "(lower is better)"}
+# The sentences of the README's first paragraph, by the row that has their figures. They name no
+# winner, so they stay true whatever the next run measures.
+SUMMARY_SENTENCES = {
+    "puts/s, on disk, 64 clients":
+        "In [our measurements](docs/performance.md), with three replicas on one small machine, "
+        "Whale synced {Whale} writes per second to disk, against {Valkey} for Valkey and {etcd} "
+        "for etcd.",
+    "the primary crashes: pause of writes, s":
+        "When Whale's primary crashed, writes paused for {Whale} seconds.",
+    "puts/s, shared memory, 1 client":
+        "Over shared memory, where Whale replicates with one-sided writes as it does over RDMA, a "
+        "single client completed {Whale} writes per second, against {Valkey} with Valkey."}
 # What the README calls the rows of each table when it says where they were measured.
-HEADLINE_SUBJECTS = {"deployed": "puts and gets", "ycsb": "YCSB in memory",
-                     "one_sided": "shared memory", "failover": "the pauses",
-                     "links": "the slow link", "zones": "the zones"}
+HEADLINE_SUBJECTS = {"deployed": "puts and gets with TLS", "one_sided": "shared memory",
+                     "failover": "the pause", "links": "the slow link",
+                     "zones": "the stalling disk"}
 
 BUILDS = {"shipped": "built like the packages"}
 

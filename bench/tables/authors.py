@@ -8,7 +8,7 @@ from publishing.lab import Lab
 from publishing.rows import Exact, Figure, Points, Row
 from publishing.simulator import OTHER_METHODS, Case, Simulator
 
-PAGES = dict.fromkeys(("authors", "authors-latency"), "docs/evaluation/experiments.md")
+PAGES = dict.fromkeys(("authors", "authors-latency"), "docs/replication.md")
 IS_SIMULATED = True
 PLOTS = {"authors-sizes": Plot("Puts at one primary with five replicas (simulated)",
                                "size of a value", "thousand puts per second", "bytes", "log")}

@@ -8,7 +8,7 @@ from breadth.commands import COMMAND_LINE, ValkeyCommands, WhaleCommands
 from breadth.contents import Contents, State
 from breadth.drivers import ASYNCIO, CPP, GATEWAY, JAVA, PYTHON, Input, RunJob, start_driver
 from publishing.lab import Lab
-from publishing.rows import Median, Note, Ratio, Row
+from publishing.rows import Median, Ratio, Row, Saved
 from publishing.stores import POOL_MIB, Conditions, Whale, valkey
 
 TURNS = 9
@@ -93,8 +93,7 @@ SECTIONS = {
         Feature("`whale restore`", "restore", ONLY_COMMANDS, FILES, VALUES, VALUES),
         Feature("`whale load` of TSV", "load_tsv", ONLY_COMMANDS, FILES, ABSENT, VALUES),
         Feature("`whale delete --prefix`", "delete_prefix", ONLY_COMMANDS, FILES, VALUES, ABSENT))}
-PAGES = {**dict.fromkeys(SECTIONS, "docs/evaluation/breadth.md"),
-         "breadth-losses": "docs/performance.md"}
+PAGES = {"breadth": "docs/benchmarks.md"}
 
 
 def label_of(data: Input) -> str:
@@ -168,19 +167,23 @@ def section(lab: Lab, marker: str, features: Sequence[Feature]) -> list[Row]:
     return [row for place in sorted(done) for row in done[place]]
 
 
-def losses(measured: Sequence[Row]) -> list[Row]:
-    """The worst row of each feature that has a loss, beginning with the worst of all."""
-    worst: dict[str, Row] = {}
-    for row in sorted(measured, key=lambda row: float(row.figures[RATIO].summarize()["value"])):
-        if "lost" in row.figures[RATIO].summarize():
-            worst.setdefault(row.labels["feature"],
-                             Row(row.labels, {RATIO: row.figures[RATIO]}, "breadth-losses"))
-    return list(worst.values()) or [Row({"feature": "none"}, {RATIO: Note("")}, "breadth-losses")]
-
-
 def rows(lab: Lab) -> Iterator[Row]:
-    measured: list[Row] = []
     for marker, features in SECTIONS.items():
         with lab.scope():
-            measured += section(lab, marker, features)
-    yield from measured + losses(measured)
+            measured = section(lab, marker, features)
+        yield from measured
+
+
+def worst_cases(saved: list[Saved]) -> Iterator[Saved]:
+    """Yields the row with the lowest ratio of each feature, beginning with the lowest of all."""
+    cases: dict[str, list[Saved]] = {}
+    for row in sorted((row for row in saved if row["marker"] in SECTIONS),
+                      key=lambda row: float(row["figures"][RATIO]["value"])):
+        cases.setdefault(row["labels"]["feature"], []).append(row)
+    for own in cases.values():
+        lost = sum("lost" in row["figures"][RATIO] for row in own)
+        yield {"labels": own[0]["labels"], "figures": {
+            RATIO: own[0]["figures"][RATIO], "cases lost": {"note": f"{lost} of {len(own)}"}}}
+
+
+VIEWS = {"breadth": worst_cases}

@@ -7,7 +7,7 @@ from publishing.rows import Ratio, Row
 from publishing.stores import Conditions, valkey
 from support.processes import Failure
 
-PAGES = {"control": "docs/evaluation/benchmarks.md"}
+PAGES = {"control": "docs/benchmarks.md"}
 
 
 def rows(lab: Lab) -> Iterator[Row]:

@@ -8,7 +8,7 @@ from publishing.loads import (Clients, Shape, Turn, busiest_us, compete, connect
 from publishing.rows import Figure, Median, Ratio, Row, headline
 from publishing.stores import Conditions, Store, Whale, etcd
 
-PAGES = {"deployed": "docs/performance.md", "headline": "README.md"}
+PAGES = {"deployed": "docs/performance.md", "headline": "README.md", "summary": "README.md"}
 LOW_RATE = 1000
 Turns = dict[str, list[Turn]]
 

@@ -21,7 +21,7 @@ from support.peers import Etcd, Valkey
 from support.processes import Failure, wait_for
 from support.rising_keys import RespStore, RisingKeys, Store
 
-PAGES = {"failover": "docs/performance.md", "headline": "README.md"}
+PAGES = {"failover": "docs/performance.md", "headline": "README.md", "summary": "README.md"}
 # Also long enough for the servers to learn their usual figures.
 WARM_UP_SECONDS = 3
 MAX_SLOW_SECONDS = 60

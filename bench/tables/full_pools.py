@@ -11,7 +11,7 @@ from publishing.rows import Median, Ratio, Row
 from publishing.stores import Conditions, Whale
 from support.processes import DEADLINE_SECONDS, Failure, cpu_seconds, wait_for
 
-PAGES = {"full_pools": "docs/evaluation/benchmarks.md"}
+PAGES = {"full_pools": "docs/benchmarks.md"}
 RECORD_OVERHEAD_BYTES = 56 + 14  # header and key
 FILL_TOLERANCE = 0.02
 MIN_COPIED = 0.01  # bytes per byte put

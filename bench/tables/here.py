@@ -9,7 +9,7 @@ from publishing.rows import Exact, Median, Note, Points, Row
 from support.cluster import ROOT
 from support.processes import run
 
-PAGES = dict.fromkeys(("here", "here-contests", "here-distant"), "docs/evaluation/replication.md")
+PAGES = dict.fromkeys(("here", "here-contests", "here-distant"), "docs/replication.md")
 PLOTS = {f"here-{replicas}": Plot(
     f"Puts of 64 KiB by 1, 4 and 8 clients: {replicas} replicas, links of 100 Mbit/s",
     "MB/s of values", "median put, ms", y_scale="log") for replicas in (3, 5)}

@@ -5,7 +5,7 @@ from publishing.lab import Lab
 from publishing.rows import Exact, Ratio, Row
 from publishing.simulator import Case, Simulator
 
-PAGES = {"hot_spells": "docs/evaluation/replication.md"}
+PAGES = {"hot_spells": "docs/replication.md"}
 IS_SIMULATED = True
 EVEN = Case(24_000, dict(workers=1, workload="w", clients=24, value_bytes=700, replicas=4,
                          shards=4, spread_shards=False), {"link_bytes_per_us": 1250})

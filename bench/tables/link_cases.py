@@ -11,7 +11,7 @@ from support.cluster import SERVERS
 from support.processes import Failure, Process, run, wait_for
 from tables.links import IN_FLIGHT, puts, utilization
 
-PAGES = {"link_cases": "docs/evaluation/replication.md"}
+PAGES = {"link_cases": "docs/replication.md"}
 MBIT = 200
 LINK_BYTES = MBIT * 125_000
 SMALL, LARGE = 16 << 10, 64 << 10

@@ -8,7 +8,7 @@ from publishing.loads import ycsb_rate
 from publishing.rows import Median, Ratio, Row, headline
 from publishing.stores import Conditions, Store, Whale, valkey
 
-PAGES = {"links": "docs/evaluation/replication.md", "headline": "README.md"}
+PAGES = {"links": "docs/replication.md", "headline": "README.md"}
 MBIT = 40  # so low that two cores are not the limit
 IN_FLIGHT = 64
 X_OF_COLUMN = {"100 B": 100, "1,000 B": 1000, "16 KiB": 16 << 10, "64 KiB": 64 << 10}

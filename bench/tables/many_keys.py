@@ -12,7 +12,7 @@ from publishing.stores import Conditions, Store, Whale
 from support.cluster import ROOT
 from support.processes import Failure, run
 
-PAGES = {"many_keys": "docs/evaluation/benchmarks.md"}
+PAGES = {"many_keys": "docs/benchmarks.md"}
 TURNS, TURN_SECONDS = 16, 0.2
 KEYS, VALUE, BATCH = 10_000, "v" * 100, 100
 KEY = "key:__rand_int__"

@@ -8,7 +8,7 @@ from publishing.rows import Exact, Note, Row
 from publishing.simulator import MIB, OTHER_METHODS, Case, Simulator
 from support.processes import Failure
 
-PAGES = {"matrix": "docs/evaluation/replication.md"}
+PAGES = {"matrix": "docs/replication.md"}
 IS_SIMULATED = True
 NAMED = {"chain": "to chain", "rowan": "to Rowan", "hermes": "to Hermes"}
 

@@ -7,7 +7,7 @@ from publishing.lab import Lab
 from publishing.rows import Median, Row
 from support.processes import run
 
-PAGES = {"mirror": "docs/evaluation/mirroring.md"}
+PAGES = {"mirror": "docs/benchmarks.md"}
 METHODS = {"none": "no copy", "sm-rc": "SM-RC", "sm-ob": "SM-OB", "sm-dd": "SM-DD",
            "volume": "volume"}
 EPOCHS = (1, 16, 64)

@@ -8,7 +8,7 @@ from publishing.rows import Median, Ratio, Row
 from publishing.stores import Conditions, Whale
 from support.processes import run
 
-PAGES = {"nbd": "docs/evaluation/benchmarks.md"}
+PAGES = {"nbd": "docs/benchmarks.md"}
 JOBS = {
     "4 KiB random reads, 16 in flight": "--rw=randread --bs=4k --iodepth=16",
     "4 KiB random write and flush": "--rw=randwrite --bs=4k --fsync=1",

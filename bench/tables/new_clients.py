@@ -10,7 +10,7 @@ from publishing.stores import Store, Whale, valkey
 from support.zones import ZONES, application_host
 from tables.zones import ON_DISK, with_disk_in_memory
 
-PAGES = {"new_clients": "docs/evaluation/benchmarks.md"}
+PAGES = {"new_clients": "docs/benchmarks.md"}
 TURNS = 9
 PUTS = ("the first, including the connections", "the second")
 ONE_PUT = Input(keys=1, value_bytes=1000)

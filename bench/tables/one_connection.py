@@ -11,7 +11,7 @@ from publishing.rows import Median, Ratio, Row
 from publishing.stores import Conditions, Store, Whale
 from support.processes import DEADLINE_SECONDS, Failure
 
-PAGES = {"one_connection": "docs/evaluation/benchmarks.md"}
+PAGES = {"one_connection": "docs/benchmarks.md"}
 TURNS, REQUESTS, IN_FLIGHT = 16, 1000, 64
 SHARDED, BY_GROUP = "three shards, ms", "three shards with `--pipeline-order group`, ms"
 SETS, BULK = "`SET`", "that `MULTI` with `--bulk-multi`"

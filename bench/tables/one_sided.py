@@ -12,7 +12,7 @@ from publishing.loads import Shape, workload_flags, ycsb_rate
 from publishing.rows import Figure, Median, Note, Ratio, Row, headline
 from publishing.stores import Conditions, Store, Whale
 
-PAGES = {"one_sided": "docs/evaluation/benchmarks.md", "headline": "README.md"}
+PAGES = {"one_sided": "docs/performance.md", "headline": "README.md", "summary": "README.md"}
 WHALE, REPLICATED, ALONE, FLOOR = "Whale", "Valkey", "Valkey alone", "floor"
 HARNESS, BENCHMARK = "the YCSB harness", "valkey-benchmark"
 SIZES = {100: "100 B", 1000: "1,000 B", 16 << 10: "16 KiB", 64 << 10: "64 KiB", 1 << 20: "1 MiB"}

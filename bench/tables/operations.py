@@ -13,7 +13,7 @@ from support.heap_peaks import heap_mib, heap_peaks_mib
 from support.processes import Failure, cpu_seconds
 from support.rising_keys import RespStore, RisingKeys
 
-PAGES = {"operations": "docs/evaluation/benchmarks.md"}
+PAGES = {"operations": "docs/benchmarks.md"}
 TURNS = 3
 PLAIN = Conditions(tls=False)
 

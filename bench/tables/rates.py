@@ -8,7 +8,7 @@ from publishing.loads import Shape, Turn, compete, connect, latency, latency_amo
 from publishing.rows import Points, Row
 from publishing.stores import Conditions, Whale, etcd, floor
 
-PAGES = {"rates": "docs/evaluation/benchmarks.md"}
+PAGES = {"rates": "docs/benchmarks.md"}
 # The lowest rate is only plotted, so that even the slowest store appears.
 PERCENTS = {500: (), 3000: (50, 99), 10_000: (50, 99, 99.9), 20_000: (50, 99, 99.9)}
 PLACES = {"rates-memory": Conditions(on_disk=False), "rates-disk": Conditions(on_disk=True)}

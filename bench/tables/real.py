@@ -8,7 +8,7 @@ from publishing.rows import Median, Ratio, Row
 from publishing.simulator import OTHER_METHODS
 from support.processes import run
 
-PAGES = {"real": "docs/evaluation/replication.md"}
+PAGES = {"real": "docs/replication.md"}
 METHODS = (*OTHER_METHODS, "whale")
 
 

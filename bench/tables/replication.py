@@ -9,8 +9,7 @@ from publishing.rows import Exact, Note, Points, Row
 from publishing.simulator import MIB, OTHER_METHODS, Case, Simulator
 from support.processes import Failure
 
-PAGES = dict.fromkeys(("paper", "assumptions", "shards", "unloaded"),
-                      "docs/evaluation/replication.md")
+PAGES = dict.fromkeys(("paper", "assumptions", "shards", "unloaded"), "docs/replication.md")
 IS_SIMULATED = True
 PLOTS = {
     "replication-claim": Plot("Five replicas, one primary, values of 64 KiB (simulated)",

@@ -6,12 +6,13 @@ from typing import Iterator
 from breadth.contents import Contents, State
 from breadth.drivers import ASYNCIO, C, CPP, JAVA, PYTHON, Input, start_driver
 from publishing.lab import Lab
-from publishing.rows import Median, Note, Ratio, Row
+from publishing.rows import Median, Note, Ratio, Row, Saved
 from publishing.stores import POOL_MIB, Conditions, Whale, valkey
 from tables.breadth import ABSENT, TURNS, VALUES, Feature, keys_per_second, label_of, tiny, warm_up
 
-PAGES = {"sdks": "docs/evaluation/breadth.md"}
+PAGES = {"sdks": "docs/performance.md"}
 WHALE, ALONE = "Whale", "Valkey alone"
+RATIO = f"{WHALE} ÷ {ALONE}"
 SDKS = (CPP, C, PYTHON, ASYNCIO, JAVA)
 SDKS_BUT_JAVA = SDKS[:-1]
 
@@ -49,8 +50,21 @@ def rows(lab: Lab) -> Iterator[Row]:
                 yield Row(
                     {"feature": feature.title, "one call": label_of(data), "interface": sdk},
                     {f"{WHALE}, keys/s": Median(ours), f"{ALONE}, keys/s": Median(theirs),
-                     f"{WHALE} ÷ {ALONE}": Ratio(ours, theirs, f"{title}, {sdk}, against {ALONE}"),
+                     RATIO: Ratio(ours, theirs, f"{title}, {sdk}, against {ALONE}"),
                      f"{WHALE} ÷ its C++ SDK":
                          Note("") if sdk == CPP else Ratio(ours, rates[WHALE, CPP])})
     for store in whale, gateway, other:
         store.check()
+
+
+def by_sdk(saved: list[Saved]) -> Iterator[Saved]:
+    """Yields a row for each call, with each SDK's ratio to Valkey in a column of its own."""
+    calls: dict[tuple[str, str], Saved] = {}
+    for row in saved:
+        feature, call, sdk = (row["labels"][name] for name in ("feature", "one call", "interface"))
+        calls.setdefault((feature, call), {})[sdk] = row["figures"][RATIO]
+    for (feature, call), ratios in calls.items():
+        yield {"labels": {"feature": feature, "one call": call}, "figures": ratios}
+
+
+VIEWS = {"sdks": by_sdk}

@@ -8,8 +8,8 @@ from publishing.rows import Median, Row
 from support.processes import Failure, run
 from tables.mirror import EPOCHS, METHODS
 
-PAGES = {"scale": "docs/evaluation/benchmarks.md", "latency": "docs/evaluation/replication.md",
-         **dict.fromkeys(("simulated-mirror", "power-losses"), "docs/evaluation/mirroring.md")}
+PAGES = {**dict.fromkeys(("scale", "simulated-mirror", "power-losses"), "docs/benchmarks.md"),
+         "latency": "docs/replication.md"}
 IS_SIMULATED = True
 
 # What whale_scale prints for each row, and the row's unit. Several numbers are added.

@@ -6,7 +6,7 @@ from publishing.lab import Lab, say
 from publishing.rows import Median, Row
 from scale_rows import backups, clients, restart, storm, watchers, workers
 
-PAGES = {"sizes": "docs/evaluation/benchmarks.md"}
+PAGES = {"sizes": "docs/benchmarks.md"}
 
 
 def rows(lab: Lab) -> Iterator[Row]:

@@ -8,7 +8,7 @@ from publishing.rows import Median, Ratio, Row
 from publishing.stores import Conditions, Store, Whale
 from support.processes import run
 
-PAGES = {"threads": "docs/evaluation/benchmarks.md"}
+PAGES = {"threads": "docs/benchmarks.md"}
 TURNS, TURN_SECONDS = 12, 0.2
 
 

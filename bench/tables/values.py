@@ -7,7 +7,7 @@ from publishing.loads import Shape, compete, connect, rates
 from publishing.rows import Median, Ratio, Row
 from publishing.stores import Conditions, Whale
 
-PAGES = {"values": "docs/evaluation/benchmarks.md"}
+PAGES = {"values": "docs/benchmarks.md"}
 SHAPES = {"100 B": Shape(value_bytes=100), "4 KiB": Shape(value_bytes=4 << 10),
           "16 KiB": Shape(value_bytes=16 << 10), "64 KiB": Shape(value_bytes=64 << 10),
           "1 MiB": Shape(clients=8, value_bytes=1 << 20)}

@@ -7,7 +7,7 @@ from harness import Cluster, LinuxGuest, make_guest
 from publishing.lab import Lab
 from publishing.rows import Median, Ratio, Row
 
-PAGES = {"vm_checkpoints": "docs/evaluation/benchmarks.md"}
+PAGES = {"vm_checkpoints": "docs/benchmarks.md"}
 
 
 def turn(guest: LinuxGuest, mode: str, slowdown: int, seconds: float) -> tuple[float, float]:

@@ -6,7 +6,7 @@ from publishing.lab import Lab
 from publishing.rows import Median, Ratio, Row
 from publishing.stores import Conditions, Whale
 
-PAGES = {"volumes": "docs/evaluation/benchmarks.md"}
+PAGES = {"volumes": "docs/benchmarks.md"}
 # Title, trial, the title and trial that it is compared with, and trials per turn.
 PAIRS = (
     ("open of 160 MiB", "open large", "open of 16 MiB", "open small", 1),

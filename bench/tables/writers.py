@@ -8,7 +8,7 @@ from publishing.loads import Clients, Shape, rates
 from publishing.rows import Figure, Median, Ratio, Row
 from publishing.stores import Conditions, Store, Whale
 
-PAGES = {"writers": "docs/evaluation/benchmarks.md"}
+PAGES = {"writers": "docs/benchmarks.md"}
 WRITERS = (16, 48, 200)
 VALUE_MIB, KEYS, TURNS = 4, 16, 8
 # The same work for each row. A turn begins and ends with all writers at once.

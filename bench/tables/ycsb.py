@@ -5,11 +5,10 @@ from typing import Iterator
 from publishing.best_valkey import for_workload, keep_better, valkeys
 from publishing.lab import Lab
 from publishing.loads import Shape, workload_flags, ycsb_rate
-from publishing.rows import Median, Ratio, Row, headline
+from publishing.rows import Median, Ratio, Row
 from publishing.stores import Conditions, Store, Whale, etcd
 
-PAGES = {"ycsb": "docs/evaluation/benchmarks.md", "headline": "README.md"}
-HEADLINES = {"a": "half are updates", "c": "only reads"}
+PAGES = {"ycsb": "docs/benchmarks.md"}
 TURNS, TURN_SECONDS, WARM_UP_MS = 16, 0.2, 100
 INDEPENDENT, PIPELINED = Shape(clients=16), Shape(clients=1, depth=32)
 
@@ -26,8 +25,6 @@ def compare(lab: Lab, stores: dict[str, Store], shape: Shape, workload: str) -> 
              for name, store in for_workload(stores, workload).items()}
     title = f"{workload.upper()}, {shape}"
     rates = keep_better(lab, title, lab.alternate(title, turns, TURNS, warm_up=False), list)
-    if shape == INDEPENDENT and workload in HEADLINES:
-        yield headline(f"YCSB {workload.upper()} ({HEADLINES[workload]}), {shape}, per s", rates)
     yield Row({"in memory, no TLS": str(shape), "operations/s": workload.upper()}, {
         **{name: Median(rates[name]) for name in ("Whale", "Valkey", "etcd")},
         **{f"Whale to {name}": Ratio(rates["Whale"], rates[name], f"{title}, against {name}")

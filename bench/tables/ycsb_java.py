@@ -13,7 +13,7 @@ from support.cluster import ROOT
 from support.java import jar_of, javac, successes, ycsb_with_binding
 from support.processes import Failure
 
-PAGES = {"ycsb_java": "docs/evaluation/benchmarks.md"}
+PAGES = {"ycsb_java": "docs/benchmarks.md"}
 NEEDS_VARIABLE = "YCSB_HOME"
 RECORDS, THREADS = 50_000, 16
 LARGE_RECORDS, LARGE_FIELD_BYTES = 1000, 6400  # YCSB's records have ten fields
