@@ -1,5 +1,5 @@
 // The cluster's time on one server: what keys expire by
-// (docs/internals/requests.md, section 14).
+// (node/README.md, section 14).
 //
 // Milliseconds since 2025 began (UTC). The coordinator tells its time again and
 // again. In between, and where the coordinator's clock is suddenly another one,

@@ -35,7 +35,7 @@ inline constexpr VersionRange kReleaseVersions = {.oldest = 21, .newest = 22};
 // speaks it any more. A stopped cluster raises itself when it opens.
 inline constexpr uint32_t kOldestStoredVersion = 11;
 
-// The version of release 0.22.0 (docs/releases.md).
+// The version of release 0.22.0 (docs/operations.md).
 inline constexpr uint32_t kVersion22 = 22;
 
 // Tests of upgrades limit a program to this, so that it acts as the last

@@ -1,5 +1,5 @@
 // Filters of log reads, and the gaps and stubs that they leave in replies
-// (docs/internals/requests.md, section 18).
+// (node/README.md, section 18).
 //
 // A filter is a list of key prefixes, each after one byte with its length. It
 // is only a hint: a reply may have any other record, too.

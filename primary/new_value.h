@@ -1,5 +1,5 @@
 // The value that a write leaves behind, and the answer that is stored with it
-// (docs/internals/requests.md, section 16).
+// (node/README.md, section 16).
 //
 // Thread-safety: none. Ownership: refers to the bytes of the write and to the
 // key's old record. Both must stay until the new record is written.

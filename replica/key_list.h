@@ -1,4 +1,4 @@
-// One page of the list of a shard's keys (docs/internals/requests.md, section
+// One page of the list of a shard's keys (node/README.md, section
 // 15).
 //
 // Pages follow each other in the order of Index::NextPage, so the next page may

@@ -1,5 +1,5 @@
 // The clock by which a shard's keys expire, as one replica has it
-// (docs/internals/requests.md, section 14; docs/spec/clock.pml).
+// (node/README.md, section 14; docs/spec/clock.pml).
 //
 // The log sets it, in both directions, and it counts on by the machine's
 // unslewed clock. A record is learned after it was ordered. So for no key in

@@ -1,5 +1,5 @@
 // A shard's time at one replica: keys that expire up to then are absent
-// (docs/internals/requests.md, section 14).
+// (node/README.md, section 14).
 //
 // It is the largest value in a committed time record. Time records that are
 // ordered and not committed yet are kept apart, because a cut may undo them.

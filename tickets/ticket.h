@@ -1,5 +1,5 @@
 // Tickets: how clients and servers prove to each other, on every fabric, who
-// they are (docs/reference/security.md).
+// they are (docs/security.md).
 //
 // A coordinator or server makes a ticket with a key that only coordinators and
 // servers have. The ticket's secret is a code over the ticket made with that

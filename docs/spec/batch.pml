@@ -1,4 +1,4 @@
-/* Batches (requests.md, section 19).
+/* Batches (node/README.md, section 19).
 
    A log has two keys. One batch moves a token from key 0 to key 1, and another
    moves it back. Each is a head and two members, which land at a backup in any

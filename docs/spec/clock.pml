@@ -1,4 +1,4 @@
-/* One clock for each shard (requests.md, section 14): how long a TTL lasts
+/* One clock for each shard (node/README.md, section 14): how long a TTL lasts
    through restarts, stopped clocks, late records, failovers, learners and a
    split. expiry.pml checks that replicas agree on what has expired.
 

@@ -1,4 +1,4 @@
-/* Keys with a lifetime (requests.md, section 14): when an expired key is absent,
+/* Keys with a lifetime (node/README.md, section 14): when an expired key is absent,
    at every replica, while clocks differ, records are cleaned and a primary fails.
 
    Replica 0 leads, 1 and 2 are backups. When 0 dies, 1 leads from what it has.

@@ -1,4 +1,4 @@
-/* Holds (requests.md, "Elements"): the primary keeps a key's edits waiting for
+/* Holds (node/README.md, "Elements"): the primary keeps a key's edits waiting for
    a conditional writer that has lost. An edit is any write of one key that
    cannot lose, such as a put or an increment.
 

@@ -1,4 +1,4 @@
-/* Snapshots (requests.md, section 21): a client fetches keys page by page, and
+/* Snapshots (node/README.md, section 21): a client fetches keys page by page, and
    gets them as they were at its first request.
 
    Writers put and delete keys, keys expire and are swept, and the cleaner

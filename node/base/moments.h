@@ -1,6 +1,6 @@
 // Gives a server the moments by which its shards count TTLs: its machine's
 // unslewed clock, and the range of all hosts' wall clocks
-// (docs/internals/requests.md, section 14).
+// (node/README.md, section 14).
 //
 // Reading all clocks costs too much for every turn. So a moment is estimated
 // from the last reading, with an error below a millisecond.

@@ -1,4 +1,4 @@
-// Lets clients read the shard's log at the primary (docs/internals/requests.md,
+// Lets clients read the shard's log at the primary (node/README.md,
 // section 18): what is committed, as far back as the run goes and the
 // client's token permits. Conditions are those for reads of keys.
 //

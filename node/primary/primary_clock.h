@@ -1,5 +1,5 @@
 // How a primary gets the shard's clock: from the members of its epoch, or from
-// the parent of a split (docs/internals/requests.md, section 14).
+// the parent of a split (node/README.md, section 14).
 //
 // Thread-safety: none.
 #ifndef WHALE_NODE_PRIMARY_PRIMARY_CLOCK_H_

@@ -3,7 +3,7 @@
 
 A citation has one of these forms, and may span lines:
 
-    requests.md, section 14            that page has the section
+    node/README.md, section 14            that page has the section
     protocol, sections 4 and 5         one of the protocol's four pages has each section
     section 8, "Short logs"            the same, and the heading is within that section
     replica/README.md, "History"       that page has the heading
@@ -21,7 +21,7 @@ from pathlib import Path
 from links_test import ROOT, SOURCES, files, prose
 
 PROTOCOL = ("docs/internals/protocol.md", "docs/internals/reconfiguration.md",
-            "replica/README.md", "docs/internals/requests.md")
+            "replica/README.md", "node/README.md")
 PAGE = r"(?P<page>[\w/]+\.md)"
 TITLE = r'"[A-Z][^"]*"'
 TITLES = rf"(?P<titles>{TITLE}(?:(?:,| and) {TITLE})*)"
@@ -113,7 +113,7 @@ class CitationsTest(unittest.TestCase):
         for comment in ('// (protocol.md, section 4, "Cells")',
                         '// (protocol, section\n// 8, "Short\n// logs")',
                         "/* (protocol,\n   sections 4 and 8) */",
-                        '// (docs/internals/requests.md, "Tickets")',
+                        '// (node/README.md, "Tickets")',
                         '// (protocol, "Commit")',
                         "// (protocol, section 10)",
                         "// (replica/README.md)",

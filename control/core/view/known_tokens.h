@@ -1,5 +1,5 @@
 // The tokens that the cluster accepts, as the coordinator keeps them with the
-// configuration (docs/internals/requests.md, "Tickets").
+// configuration (node/README.md, "Tickets").
 //
 // The list is in a file at each coordinator, and servers know only tickets. So
 // the leader compares its list with the stored one. A token that has left
