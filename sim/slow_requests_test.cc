@@ -230,7 +230,7 @@ TEST_F(SlowRequestsTest, SlowLinkOfAClientWithALargeValue) {
 
 TEST_F(SlowRequestsTest, ConfirmationOfAReadNamesTheSilentMember) {
   ClusterSetup setup = Usual();
-  setup.confirms_reads = true;
+  setup.reads = ReadPolicy::kConfirmed;
   for (const uint32_t backup : {2, 3}) {
     Begin(setup);
     Silence(backup);
