@@ -265,5 +265,36 @@ TEST_F(SnapshotsTest, ReaderOfAKeyNeitherBeginsNorEndsItsHold) {
   EXPECT_TRUE(put_waits());
 }
 
+TEST_F(SnapshotsTest, QuickReaderOfABusyKeyGetsItsTurnAndASlowOneNone) {
+  const auto writer = cluster_->AddClient();
+  const auto unfinished_puts = std::make_shared<int>();
+  // Each try reads the key, sees a put of it start, and writes another key.
+  const auto tries_until_commit = [&](int64_t work_ns) {
+    for (int tries = 1; tries < 10; ++tries) {
+      BatchRequest batch;
+      batch.IfVersion("first", Do({.key = "first"}).version);
+      batch.Write({.type = OperationType::kPut, .key = "report", .value = "v"});
+      ++*unfinished_puts;
+      writer->Submit(
+          {.type = OperationType::kPut, .key = "first", .value = "x"},
+          [unfinished_puts](const OperationResult&) { --*unfinished_puts; });
+      Run(2 * kMillisecond);
+      const bool is_held = *unfinished_puts > 0;
+      Run(work_ns);
+      Start(batch);
+      if (Await(committed_).status.ok() || is_held) return tries;
+    }
+    return 0;
+  };
+  writer->Submit({.type = OperationType::kPut, .key = "connects", .value = "x"},
+                 [](const OperationResult&) {});
+  Run(kSecond);
+  EXPECT_EQ(tries_until_commit(/*work_ns=*/kMillisecond), 5);
+  EXPECT_TRUE(committed_->status.ok());
+  Run(2 * kMillisecond);
+  EXPECT_EQ(*unfinished_puts, 0);
+  EXPECT_EQ(tries_until_commit(/*work_ns=*/100 * kMillisecond), 0);
+}
+
 }  // namespace
 }  // namespace whale::sim::snapshots_test

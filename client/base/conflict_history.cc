@@ -1,5 +1,7 @@
 #include "client/base/conflict_history.h"
 
+#include <algorithm>
+
 #include "common/hash.h"
 
 namespace whale::client {
@@ -14,9 +16,11 @@ constexpr int64_t kEditsPerRetryPause = 32;
 
 }  // namespace
 
-void ConflictHistory::OnLost(std::string_view key, int64_t now_ns) {
+void ConflictHistory::OnLost(std::string_view key, int64_t now_ns,
+                             uint8_t streak) {
   DropOld(now_ns);
-  if (losses_.size() < kMaxKeys) losses_[HashKey(key)] = {now_ns};
+  if (streak < UINT8_MAX) ++streak;
+  if (losses_.size() < kMaxKeys) losses_[HashKey(key)] = {now_ns, streak};
 }
 
 void ConflictHistory::OnRead(std::string_view key, int64_t now_ns) {
@@ -27,11 +31,14 @@ void ConflictHistory::OnRead(std::string_view key, int64_t now_ns) {
     loss->second.read_ns = now_ns;
 }
 
-bool ConflictHistory::TakeRetry(std::string_view key, int64_t now_ns) {
+bool ConflictHistory::TakeRetry(std::string_view key, int64_t now_ns,
+                                uint8_t* streak) {
   DropOld(now_ns);
   const auto loss = losses_.extract(HashKey(key));
   // A full history may have left out the loss, and a retry must not starve.
   if (!loss) return losses_.size() >= kMaxKeys;
+  if (now_ns - loss.mapped().lost_ns <= kMaxStarvingTryNs)
+    *streak = std::max(*streak, loss.mapped().streak);
   // Without a read, the program has the version from the conflict's reply.
   const int64_t began_ns = loss.mapped().read_ns.value_or(now_ns);
   const int64_t pause_ns = began_ns - loss.mapped().lost_ns;

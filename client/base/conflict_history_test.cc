@@ -11,12 +11,13 @@ constexpr int64_t kMs = 1'000'000;
 
 bool IsRetry(int64_t pause_ms, int64_t try_ms) {
   ConflictHistory history;
-  history.OnLost("k", 0);
+  uint8_t streak = 0;
+  history.OnLost("k", 0, streak);
   history.OnRead("k", pause_ms * kMs);
   const int64_t now_ns = (pause_ms + try_ms) * kMs;
   history.OnRead("k", now_ns);
-  EXPECT_FALSE(history.TakeRetry("other", now_ns));
-  const bool is_retry = history.TakeRetry("k", now_ns);
+  EXPECT_FALSE(history.TakeRetry("other", now_ns, &streak));
+  const bool is_retry = history.TakeRetry("k", now_ns, &streak);
   EXPECT_TRUE(history.empty());
   return is_retry;
 }
@@ -31,10 +32,11 @@ TEST(ConflictHistoryTest, OnlyAQuickTryAfterALongPauseIsANewOne) {
 
 TEST(ConflictHistoryTest, FullHistoryStarvesNobodyAndEmptiesItself) {
   ConflictHistory history;
+  uint8_t streak = 0;
   for (size_t i = 0; i < ConflictHistory::kMaxKeys; ++i)
-    history.OnLost(std::to_string(i), 0);
-  history.OnLost("k", 0);
-  EXPECT_TRUE(history.TakeRetry("k", 0));
+    history.OnLost(std::to_string(i), 0, streak);
+  history.OnLost("k", 0, streak);
+  EXPECT_TRUE(history.TakeRetry("k", 0, &streak));
   history.OnRead("k", 6000 * kMs);
   EXPECT_TRUE(history.empty());
 }

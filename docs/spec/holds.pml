@@ -11,9 +11,10 @@
    times. It may also repeat an old version, or never return. Timers end at any
    time, which covers the short hold of a first try and one that a retry has
    prolonged. Commits take no time. At any time, a reader's batch has a condition
-   on the key, which holds or fails, and writes only other keys. Checked besides
-   the order:
-   - only the loss of a writer of the key makes edits wait;
+   on the key, which holds or fails, and writes only other keys. A reader that
+   starves counts as a writer whose success leaves the key as it is. Checked
+   besides the order:
+   - only the loss of a writer makes edits wait;
    - a writer that reads and writes within one hold wins;
    - a hold that ends by time is followed by a time without one;
    - no edit waits without a timer that will release it.
@@ -149,7 +150,10 @@ inline lose() {
 }
 
 inline win() {
-  version++;
+  if
+  :: version++
+  :: skip /* a starving reader */
+  fi;
 #ifndef WIN_FORGETS_EDITS
   release();
 #endif

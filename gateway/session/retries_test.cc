@@ -109,7 +109,12 @@ TEST_F(RetriesTest, ClusterHearsOfARetryOnlyFromTheConnectionThatHasLost) {
   };
   EXPECT_FALSE(is_retry_after(0));
   EXPECT_TRUE(is_retry_after(0));
+  EXPECT_TRUE(is_retry_after(0));
+  EXPECT_EQ(store_.starving_tries, 0);
+  EXPECT_TRUE(is_retry_after(0));
+  EXPECT_EQ(store_.starving_tries, 1);
   EXPECT_TRUE(is_retry_after(100));
+  EXPECT_EQ(store_.starving_tries, 1);
   EXPECT_FALSE(is_retry_after(800));
   Connect(&database_);
   EXPECT_FALSE(is_retry_after(0));
@@ -123,6 +128,30 @@ TEST_F(RetriesTest, ClusterHearsOfTheGatewaysOwnRetries) {
   };
   EXPECT_EQ(Say("hincrbyfloat h n 1"), "$1\r\n2\r\n");
   EXPECT_EQ(store_.retries, 2);
+}
+
+TEST_F(RetriesTest, StepThatReadsABusyKeyStarvesButARunDoesNot) {
+  store_.groups = {.shards = 1};
+  Say("set busy 1");
+  const auto pipe_until_starving = [this](const std::string& pipeline) {
+    store_.batches = store_.starving_tries = 0;
+    Send(pipeline);
+    while (store_.RunFirst()) {
+      if (store_.batches < 4 || store_.starving_tries == 0)
+        store_.values["busy"].version = ++store_.last_version;
+    }
+    return CodesOf(Receive());
+  };
+  EXPECT_EQ(pipe_until_starving("copy busy other\n"), ":1");
+  EXPECT_EQ(store_.batches, 5);
+  EXPECT_EQ(store_.starving_tries, 2);
+  EXPECT_EQ(pipe_until_starving("incr a\nget busy\nincr a\n"), ":1 $1 1 :2");
+  EXPECT_EQ(store_.batches, 8);
+  EXPECT_EQ(store_.starving_tries, 0);
+  Connect(&database_);
+  EXPECT_EQ(pipe_until_starving("incr a\nmget a busy\nincr a\n"),
+            ":3 *2 $1 3 $1 1 :4");
+  EXPECT_EQ(store_.batches, 1);
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/check.h"
+#include "common/hash.h"
 #include "gateway/call/arguments.h"
 #include "gateway/exec/executor.h"
 #include "gateway/session/replay.h"
@@ -23,6 +24,9 @@ constexpr size_t kMaxRunWrittenBytes = 1 << 20;
 // otherwise.
 constexpr size_t kReadBytesPerSavedRequest = 1 << 20;
 constexpr size_t kMaxRunReadBytes = 8 << 20;
+// The primary gives a loser the next turn at the keys that it writes. So a run
+// loses this often only if it reads a busy key, or many gateways compete.
+constexpr int kMaxRunLosses = 8;
 // Reading the clock costs about as much as a short command.
 constexpr size_t kCallsPerTimeCheck = 16;
 
@@ -162,6 +166,22 @@ void RunStep::Run(Draft& draft) {
       return;
     }
   }
+}
+
+// By itself, a read of several keys is a snapshot, which cannot lose again.
+bool RunStep::MayRepeat(std::string_view lost_key) const {
+  const uint64_t hash = HashKey(SplitStoredKey(lost_key).second);
+  const auto names = [hash](const auto& named) {
+    return std::ranges::contains(named->state().key_hashes, hash);
+  };
+  bool is_among_reads = false;
+  for (const Call* const next : calls_) {
+    const Call::State& state = next->state();
+    if (!names(next) && std::ranges::none_of(state.queue, names)) continue;
+    if (HasFlag(*next, kWrites)) return losses < kMaxRunLosses;
+    is_among_reads |= state.key_hashes.size() + state.queue.size() > 1;
+  }
+  return !is_among_reads && losses < kMaxRunLosses;
 }
 
 std::vector<Call*> RunStep::Dissolve() {

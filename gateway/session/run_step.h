@@ -10,7 +10,8 @@
 //
 // If another gateway changes one of its keys first, the run is repeated, and
 // the primary gives it time for that if it writes the key. After eight
-// conflicts, the commands on that key run by themselves for a while.
+// conflicts, the commands on that key run by themselves for a while. They do so
+// at once if the run only reads the key, and does so together with other keys.
 //
 // Thread-safety: as the step. Ownership: its first call owns it.
 #ifndef WHALE_GATEWAY_SESSION_RUN_STEP_H_
@@ -51,6 +52,7 @@ class RunStep final : public CommandStep {
   void Run(Draft& draft) override;
   void Conclude() override;
   void Fail(const absl::Status& status) override;
+  bool MayRepeat(std::string_view lost_key) const override;
 
  private:
   // `named`: a command, also one of an EXEC. `group`: a stored key, or empty.
