@@ -2,6 +2,8 @@
 #include <memory>
 #include <new>
 #include <numeric>
+#include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -72,6 +74,14 @@ whale_status GetInTransaction(whale_transaction* transaction, const void* key,
   });
 }
 
+Transaction::Reads MultiGetOf(whale_transaction* transaction,
+                              const std::vector<std::string_view>& keys) {
+  Transaction& sdk = transaction->sdk;
+  return transaction->client->Await<Transaction::Reads>(
+      [&](Client*) { return sdk.MultiGet(keys); },
+      [&](Client*, auto done) { sdk.MultiGetAsync(keys, done); });
+}
+
 whale_status GetManyInTransaction(whale_transaction* transaction,
                                   const void* keys, const uint32_t* key_lengths,
                                   size_t key_count, whale_result** result,
@@ -88,13 +98,7 @@ whale_status GetManyInTransaction(whale_transaction* transaction,
         .key_count = key_count};
     const absl::StatusOr<Request> request = Parse(&gets);
     if (!request.ok()) return Explain(request.status(), why);
-    const std::vector<std::string_view> all = request->keys();
-    Transaction& sdk = transaction->sdk;
-    return Deliver(
-        transaction->client->Await<Transaction::Reads>(
-            [&](Client*) { return sdk.MultiGet(all); },
-            [&](Client*, auto done) { sdk.MultiGetAsync(all, done); }),
-        result, why);
+    return Deliver(MultiGetOf(transaction, request->keys()), result, why);
   });
 }
 
@@ -139,8 +143,15 @@ whale_status TransactInC(whale_client* client,
     if (!durability.ok()) return Explain(durability.status(), why);
     client::ConflictRetries retries(
         max_attempts != 0 ? max_attempts : TransactOptions().max_attempts);
-    while (true) {
+    for (std::vector<std::string> keys;;) {
       whale_transaction transaction{client, Transaction(client->driven)};
+      if (!keys.empty()) {
+        // The function's own gets report an error.
+        MultiGetOf(&transaction,
+                   TransactionInternals::PrepareReader(keys, &transaction.sdk))
+            .IgnoreError();
+        keys.clear();
+      }
       const whale_status filled = function(context, &transaction);
       if (filled != WHALE_OK &&
           !TransactionInternals::PrepareCheck(
@@ -154,6 +165,8 @@ whale_status TransactInC(whale_client* client,
       if (filled != WHALE_OK && !FailedCondition(status)) return filled;
       if (status.ok()) return WHALE_OK;
       if (!retries.PauseAfter(status)) return Explain(status, why);
+      if (retries.ReadsTogether())
+        keys = TransactionInternals::KeysOfReader(transaction.sdk);
     }
   });
 }

@@ -7,6 +7,9 @@
 #include <algorithm>
 #include <cstdint>
 #include <random>
+#include <string>
+#include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/time/clock.h"
@@ -21,6 +24,13 @@ class TransactionInternals {
   // The function has failed with `error`. Returns true if gets of different
   // moments may be the cause. Then the next commit only checks them.
   static bool PrepareCheck(absl::StatusCode error, Transaction* transaction);
+  // The commit has failed. Returns the keys that it has read, or none if it
+  // also writes.
+  static std::vector<std::string> KeysOfReader(const Transaction& lost);
+  // Returns the keys for the first MultiGet of `next`, whose commit then omits
+  // the check if all its reads are of one moment.
+  static std::vector<std::string_view> PrepareReader(
+      const std::vector<std::string>& keys, Transaction* next);
 };
 
 }  // namespace whale
@@ -36,14 +46,19 @@ class ConflictRetries {
   bool PauseAfter(const absl::Status& commit) {
     if (left_ <= 1 || !FailedCondition(commit)) return false;
     --left_;
+    ++conflicts_;
     std::random_device random;
     absl::SleepFor(max_pause_ * std::uniform_real_distribution<>()(random));
     max_pause_ = std::min(2 * max_pause_, absl::Milliseconds(100));
     return true;
   }
+  // Returns true if a function that only reads is to get its keys at one moment
+  // now.
+  bool ReadsTogether() const { return conflicts_ == 4; }
 
  private:
   uint32_t left_;
+  uint32_t conflicts_ = 0;
   absl::Duration max_pause_ = absl::Milliseconds(1);
 };
 

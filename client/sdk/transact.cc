@@ -1,5 +1,9 @@
 #include "whale/transact.h"
 
+#include <string>
+#include <string_view>
+#include <vector>
+
 #include "client/sdk/conflict_retries.h"
 
 namespace whale {
@@ -13,9 +17,16 @@ absl::StatusOr<BatchResult> TransactOn(AnyClient* any_client,
     return absl::InvalidArgumentError("max_attempts is 0; give at least 1");
   }
   client::ConflictRetries retries(options.max_attempts);
-  while (true) {
+  for (std::vector<std::string> keys;;) {
     Transaction transaction(any_client);
     transaction.set_timeout(options.timeout);
+    if (!keys.empty()) {
+      // The function's own gets report an error.
+      transaction
+          .MultiGet(TransactionInternals::PrepareReader(keys, &transaction))
+          .IgnoreError();
+      keys.clear();
+    }
     const absl::Status filled = function(transaction);
     if (!filled.ok() &&
         !TransactionInternals::PrepareCheck(filled.code(), &transaction)) {
@@ -25,6 +36,8 @@ absl::StatusOr<BatchResult> TransactOn(AnyClient* any_client,
         filled.ok() ? options.durability : Durability::kCommitted);
     if (!filled.ok() && !FailedCondition(result.status())) return filled;
     if (!retries.PauseAfter(result.status())) return result;
+    if (retries.ReadsTogether())
+      keys = TransactionInternals::KeysOfReader(transaction);
   }
 }
 
@@ -46,6 +59,21 @@ bool TransactionInternals::PrepareCheck(absl::StatusCode error,
   transaction->writes_.clear();
   transaction->misuse_ = absl::OkStatus();
   return true;
+}
+
+std::vector<std::string> TransactionInternals::KeysOfReader(
+    const Transaction& lost) {
+  std::vector<std::string> keys;
+  if (!lost.last_->batch.mutations.empty()) return keys;
+  for (const Condition& read : lost.last_->batch.conditions)
+    keys.push_back(read.key);
+  return keys;
+}
+
+std::vector<std::string_view> TransactionInternals::PrepareReader(
+    const std::vector<std::string>& keys, Transaction* next) {
+  next->needs_no_check_ = true;
+  return {keys.begin(), keys.end()};
 }
 
 absl::StatusOr<BatchResult> Transact(Client* client, TransactFunction function,

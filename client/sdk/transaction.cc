@@ -36,6 +36,7 @@ absl::StatusOr<ReadResult> Transaction::Remember(
   const auto [read, is_new] =
       reads_.try_emplace(observed->unchanged.key, std::move(observed->found));
   if (is_new) batch_.conditions.push_back(std::move(observed->unchanged));
+  needs_no_check_ = false;
   if (const std::optional<ReadResult>& found = read->second) return *found;
   return absl::NotFoundError("the key is not there");
 }
@@ -76,7 +77,9 @@ Transaction::Reads Transaction::RememberAll(
     std::span<const std::string_view> keys, client::Observations observed) {
   is_unavailable_ = absl::IsUnavailable(observed.status());
   if (!observed.ok()) return std::move(observed).status();
+  needs_no_check_ &= reads_.empty() || observed->empty();
   for (Observation& one : *observed) {
+    needs_no_check_ &= one.watermark == observed->front().watermark;
     if (reads_.try_emplace(one.unchanged.key, std::move(one.found)).second) {
       batch_.conditions.push_back(std::move(one.unchanged));
     }
@@ -164,6 +167,8 @@ void Transaction::Write(const Mutation& mutation) {
 
 absl::StatusOr<std::shared_ptr<Transaction::Attempt>> Transaction::BeginAttempt(
     Durability durability) {
+  if (std::exchange(needs_no_check_, false) && writes_.empty())
+    batch_.conditions.clear();
   const bool is_used = !reads_.empty() || !writes_.empty();
   if (is_used || last_ == nullptr || last_->status.ok()) {
     last_ = std::make_shared<Attempt>();

@@ -138,6 +138,34 @@ class TransactTest(TestCase):
 
         self.assertRaises(KeyError, self.client.transact, close_and_fail)
 
+    def test_a_reader_ends_beside_any_writer(self):
+        def write():
+            self.runs += 1
+            self.client.commit([whale.Put(key, str(self.runs)) for key in ("{t}a", "{t}b")])
+
+        def read(transaction):
+            first = transaction.get("{t}a")
+            write()
+            return first, transaction.get("{t}b")
+
+        async def read_async(transaction):
+            first = await transaction.get("{t}a")
+            write()
+            return first, await transaction.get("{t}b")
+
+        async def awaiting():
+            async with aio.connect(self.cluster.address, timeout=60) as client:
+                return await client.transact(read_async)
+
+        def read_further(transaction):
+            result = read(transaction)
+            transaction.get("{t}" + "x" * self.runs)
+            return result
+
+        self.assertEqual(self.client.transact(read), (b"4", b"4"))
+        self.assertEqual(asyncio.run(awaiting()), (b"9", b"9"))
+        self.assertRaises(whale.Conflict, self.client.transact, read_further, max_attempts=5)
+
     def test_an_unknown_outcome_is_not_repeated(self):
         def stall(transaction):
             count(transaction)
@@ -177,6 +205,7 @@ class TransactTest(TestCase):
         self.assertEqual(transact(9, 0), (NOT_FOUND, 1))
         self.assertEqual(transact(2, 0), (0, 3))
         self.assertEqual(transact(9, 4), (FAILED_PRECONDITION, 4))
+        self.assertEqual(transact(99, 0), (0, 5))
         self.assertEqual(transact(2, 0, NOT_FOUND), (NOT_FOUND, 3))
         self.assertEqual(transact(9, 4, NOT_FOUND), (FAILED_PRECONDITION, 4))
         self.assertEqual(transact(9, 0, CANCELLED), (CANCELLED, 1))

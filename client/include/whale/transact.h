@@ -43,6 +43,10 @@ struct TransactOptions {
 // state that never existed. Otherwise Transact returns the error. Exceptions
 // pass on at once. So do kCancelled, kDeadlineExceeded and kDataLoss, which may
 // be of a write that took effect.
+//
+// A function that only reads could lose to busy writers for ever. After its
+// fourth conflict, Transact therefore reads its keys together before it runs.
+// If those reads are of one moment, later changes are no conflict.
 using TransactFunction = absl::FunctionRef<absl::Status(Transaction&)>;
 
 // Errors: as Transaction::Commit.

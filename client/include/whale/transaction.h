@@ -114,6 +114,7 @@ class Transaction {
   std::optional<absl::Duration> timeout_;
   absl::Status misuse_;
   bool is_unavailable_ = false;  // the last get has found the shard so
+  bool needs_no_check_ = false;  // unless it writes; see Transact
   std::map<std::string, std::optional<ReadResult>, std::less<>> reads_;
   std::map<std::string, size_t, std::less<>> writes_;  // index of the mutation
 };

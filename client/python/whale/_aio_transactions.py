@@ -30,11 +30,13 @@ class AsyncTransaction(Collector):
     async def get_many(self, keys: Iterable[Data]) -> List[Optional[bytes]]:
         self._check_is_open()
         names = keys_of(keys, "get_many")
-        unknown = self._unknown(names)
-        if unknown:
-            request = within(self._timeout, observe_many(unknown))
-            self._remember(unknown, await self._driver.start(request))
+        await self._fetch(self._unknown(names))
         return list(map(self._value, names))
+
+    async def _fetch(self, keys: List[bytes]) -> None:
+        if keys:
+            request = within(self._timeout, observe_many(keys))
+            self._remember(keys, await self._driver.start(request))
 
     async def commit(self, *, replicated: bool = False) -> BatchResult:
         self._driver.check_caller()  # or the outcome would count as unknown

@@ -12,7 +12,7 @@ from ._many_writes import packed
 from ._mutations import Delete, Put, struct_of
 from ._requests import RAISES, Request
 
-# The value or None, whether it is typed, and the members of the key's condition.
+# The value or None, whether it is typed, its version, and the watermark of the read.
 Read = Tuple[Optional[bytes], int, int, int]
 # Bytes stand for a put without options.
 Write = Union[bytes, Put, Delete]
@@ -29,7 +29,7 @@ def _reads(result: Any) -> List[Read]:
     count = details.read_count
     reads = _READ.iter_unpack(lib.bytes_at(details.reads, count * _READ.size))
     return [(None, 0, 0, watermark) if absent else
-            (MEMORY[address - BASE:address - BASE + size], typed, version, 0)
+            (MEMORY[address - BASE:address - BASE + size], typed, version, watermark)
             for (absent, typed, address, size, version, _), watermark
             in zip(reads, details.watermarks[:count])]
 
@@ -38,7 +38,8 @@ def _read(result: Any) -> Read:
     details = lib.details_of(result)
     if result.version == 0:
         return None, 0, 0, details.watermark
-    return lib.bytes_at(result.value, result.value_bytes), details.typed, result.version, 0
+    return (lib.bytes_at(result.value, result.value_bytes), details.typed, result.version,
+            details.watermark)
 
 
 def observe(key: bytes) -> Request[Read]:
@@ -58,8 +59,8 @@ def batch_of(reads: Dict[bytes, Read], writes: Dict[bytes, Write], flags: int) -
                                if isinstance(write, bytes)]])
     at = cast(c_char_p(text), c_void_p).value or 0
     conditions, mutations, others = [], [], []
-    for key, (_, _, version, absent_since) in reads.items():
-        conditions.append(_CONDITION.pack(at, len(key), version, absent_since))
+    for key, (_, _, version, watermark) in reads.items():
+        conditions.append(_CONDITION.pack(at, len(key), version, 0 if version else watermark))
         at += len(key)
     for key, write in writes.items():
         if isinstance(write, bytes):
