@@ -4,12 +4,13 @@
 #include <utility>
 
 #include "common/check.h"
+#include "common/inline.h"
 #include "gateway/protocol/bulk_strings.h"
 #include "gateway/protocol/command.h"
 
 namespace whale::gateway {
 
-bool ReadSeries::Suits(const Command& command) {
+WHALE_INLINE bool ReadSeries::Suits(const Command& command) {
   return (command.flags & ~uint32_t{kOnString | kOnHeads | kPlain}) == kReads &&
          command.keys.first != 0 && command.keys.first == command.keys.last;
 }

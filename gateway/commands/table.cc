@@ -5,6 +5,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/strings/ascii.h"
+#include "common/inline.h"
 #include "gateway/protocol/command.h"
 
 namespace whale::gateway {
@@ -27,7 +28,7 @@ std::vector<Command> AllCommands() {
   return all;
 }
 
-const std::vector<Command>& Table() {
+[[gnu::always_inline]] inline const std::vector<Command>& Table() {
   static const auto* const kTable = new std::vector<Command>(AllCommands());
   return *kTable;
 }
@@ -43,7 +44,9 @@ std::span<const Command* const> Commands() {
   return *kAll;
 }
 
-size_t IndexOf(const Command& command) { return &command - Table().data(); }
+WHALE_INLINE size_t IndexOf(const Command& command) {
+  return &command - Table().data();
+}
 
 const Command* FindCommand(std::string_view name) {
   static const auto* const kByName = [] {

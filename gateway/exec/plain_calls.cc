@@ -1,15 +1,19 @@
 #include "gateway/exec/plain_calls.h"
 
 #include "common/check.h"
+#include "common/inline.h"
 #include "gateway/call/arguments.h"
 #include "gateway/protocol/command.h"
 
 namespace whale::gateway {
 
-bool PlainCalls::Add(Call& next) {
+WHALE_INLINE bool PlainCalls::Add(Call& next) {
   WHALE_DCHECK((next.command().flags & kPlain) != 0 &&
                next.has_kept_arguments());
-  bool fits = calls_.empty() || HaveSimilarDeadlines(*calls_.front(), next);
+  bool fits =
+      calls_.empty() ||
+      calls_.front()->state().waits_since_ns == next.state().waits_since_ns ||
+      HaveSimilarDeadlines(*calls_.front(), next);
   if (placement_.shards > 1) {
     ForEachKeyOf(next, [&](std::string_view key) {
       if (!fits) return;

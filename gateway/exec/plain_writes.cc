@@ -134,7 +134,7 @@ void PlainWrites::OnReply(const absl::StatusOr<std::string>& reply) {
   }
   if (done < size())
     give_back_(std::span(calls_).subspan(done), /*max_calls=*/SIZE_MAX);
-  for (Call* const call : std::span(calls_).first(done)) call->Finish();
+  calls_.front()->owner().FinishAll(std::span(calls_).first(done));
 }
 
 }  // namespace whale::gateway

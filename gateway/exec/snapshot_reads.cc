@@ -93,7 +93,7 @@ void SnapshotReads::OnValues(std::string_view bytes) {
       bytes = {};
     }
   }
-  for (Call* const call : calls_) call->Finish();
+  calls_.front()->owner().FinishAll(calls_);
 }
 
 void SnapshotReads::OnErrorAlone(const absl::Status& status) {

@@ -7,6 +7,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "common/inline.h"
 #include "whale/write_outcome.h"
 
 namespace whale::gateway {
@@ -144,7 +145,7 @@ std::string_view Reply::error_code() const {
   return std::string_view(text_).substr(1, text_.find_first_of(" \r") - 1);
 }
 
-void Reply::MoveTo(std::string* output) {
+WHALE_INLINE void Reply::MoveTo(std::string* output) {
   if (output->empty() && text_.size() > kKeptBytes) {
     output->swap(text_);
   } else {

@@ -7,7 +7,6 @@
 #include <optional>
 #include <utility>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "common/inline.h"
 #include "gateway/protocol/numbers.h"
@@ -30,18 +29,17 @@ constexpr int64_t kMaxWholeStrings = 1024;
 // first byte.
 [[gnu::always_inline]] inline int64_t ReadShortNumber(const char** line,
                                                       const char* end) {
-  constexpr ptrdiff_t kMaxDigits = 6;
-  const char* const digits = *line + 1;
-  if (end - digits < 3) return -1;
-  const char* const limit = digits + std::min(kMaxDigits, end - digits - 2);
-  const char* next = digits;
-  int64_t number = 0;
-  for (; next != limit && absl::ascii_isdigit(*next); ++next) {
-    number = number * 10 + (*next - '0');
+  if (end - *line < 4) return -1;
+  const char* next = *line + 1;
+  auto number = static_cast<uint32_t>(*next++ - '0');
+  if (number > 9) return -1;
+  while (std::memcmp(next, "\r\n", 2) != 0) {
+    const auto digit = static_cast<uint32_t>(*next++ - '0');
+    // TakeLine judges everything else, such as "01" or a seventh digit.
+    if (digit > 9 || number == 0 || number > 99'999 || end - next < 2)
+      return -1;
+    number = number * 10 + digit;
   }
-  // TakeLine judges everything else, such as "01".
-  if (next == digits || (digits[0] == '0' && next - digits > 1)) return -1;
-  if (next[0] != '\r' || next[1] != '\n') return -1;
   *line = next + 2;
   return number;
 }
@@ -96,10 +94,14 @@ void RequestParser::Append(std::string_view bytes) {
   }
 }
 
-RequestParser::Result RequestParser::Next() {
+WHALE_INLINE RequestParser::Result RequestParser::Next() {
   FinishRequest();
   if (!error_.empty()) return Result::kBroken;
   if (strings_left_ == 0 && TakeWholeArray()) return Result::kRequest;
+  return NextInSteps();
+}
+
+RequestParser::Result RequestParser::NextInSteps() {
   while (true) {
     Step step;
     if (strings_left_ == 0) {
@@ -134,7 +136,7 @@ RequestParser::Result RequestParser::Deliver() {
 }
 
 // The arguments of the last request are no longer needed.
-void RequestParser::FinishRequest() {
+WHALE_INLINE void RequestParser::FinishRequest() {
   if (!is_delivered_) return;
   is_delivered_ = false;
   arguments_.clear();
@@ -185,7 +187,7 @@ int64_t RequestParser::TakeShortNumber() {
   return number;
 }
 
-bool RequestParser::TakeWholeArray() {
+WHALE_INLINE bool RequestParser::TakeWholeArray() {
   const char* const start = at(position_);
   const char* const end = at(end_);
   const char* next = start;

@@ -92,6 +92,7 @@ class RequestParser {
   // Takes an array of short strings that has come whole, as nearly all do.
   // Returns false, with nothing taken, for everything else.
   bool TakeWholeArray();
+  [[gnu::noinline]] Result NextInSteps();
   Step BeginRequest();
   Step TakeInline();
   Step TakeLength();
