@@ -33,6 +33,7 @@ class LongGets {
     ClientRequest request;  // its key is not valid
     std::string key;
     uint64_t value_bytes = 0;  // when the get arrived
+    bool has_passed = false;   // the read gate
   };
 
   // Returns true if the get may be served now. Otherwise it waits.
@@ -42,6 +43,7 @@ class LongGets {
     waiting_.push_back({request, std::string(request.key), value_bytes});
     return false;
   }
+  void Add(Waiting get) { waiting_.push_back(std::move(get)); }
   // Returns the oldest get, if this turn may still serve one.
   std::optional<Waiting> Next(uint64_t turn) {
     if (waiting_.empty() || !Spend(waiting_.front().value_bytes, turn)) {

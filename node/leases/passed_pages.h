@@ -1,5 +1,4 @@
-// Requests for pages of lists and scans, and gets of long values, that have
-// waited at the read gate.
+// Requests for pages of lists and scans that have waited at the read gate.
 //
 // One confirmation may release hundreds of them. A turn makes only as many
 // pages as ListQueue would, so that gets and writes do not wait for them all.
@@ -46,7 +45,7 @@ class PassedPages {
 
  private:
   struct Page {
-    bool is_scan = false;  // all others take a whole turn
+    bool is_scan = false;  // a page of a list takes a whole turn
     Done done;
   };
 
