@@ -199,19 +199,19 @@ TEST_F(VouchersTest, ClientAvoidsTheMemberOnItsKernel) {
 
 TEST_F(VouchersTest, ConfirmedReadsGoToThePrimaryUnlessItIsSaturated) {
   fabric_.is_costly = is_virtual_ = true;
-  size_t homes = 0;
-  for (uint64_t seed = 1; seed <= 8; ++seed) {
+  std::set<uint32_t> hints;  // that have sent a client to its home
+  for (uint64_t seed = 1; seed <= 16; ++seed) {
     Start({.seed = seed, .kernel = kKernel});
     EXPECT_EQ(ServersOfLaterReads()[1], 100);
     Submit({.key = "key"});
     wire::Reply busy = {};
     busy.epoch = 1;
-    busy.detail = wire::kBusyWithGets;
+    busy.detail = seed % 2 == 0 ? wire::kBusyWithGets : wire::kCoreIsCrowded;
     fabric_.Reply(TakeOne(), busy);
     Run();
-    if (!ServersOfLaterReads().contains(1)) ++homes;
+    if (!ServersOfLaterReads().contains(1)) hints.insert(busy.detail);
   }
-  EXPECT_GT(homes, 0U);
+  EXPECT_EQ(hints.size(), 2U);
 }
 
 TEST_F(VouchersTest, ConfirmedReadsStayInTheClientsZone) {
