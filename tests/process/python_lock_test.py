@@ -29,7 +29,9 @@ class LockTest(TestCase):
 
     def setUp(self):
         self.cluster = self.new_cluster()
-        self.cluster.use_tcp()  # so that backups may serve the waiters' gets
+        # So that backups may serve the waiters' gets.
+        self.cluster.use_tcp()
+        self.cluster.coordinator_flags += ["--reads", "leased"]
         self.cluster.start()
         self.cluster.wait_until_served_by(*SERVERS)
         self.client = self.connect()

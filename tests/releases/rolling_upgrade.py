@@ -274,6 +274,8 @@ def upgrade(old: str, new: str, fabric: str, failover: str, syncs: str, work: Pa
     switch_at = len(steps)
     # The policy outlives restarts, and the old release's clients do not notice it.
     steps += [(member, new) for member in (COORDINATOR, SERVERS[2])]
+    # In a VM, only this run has vouchers of new servers.
+    leases = fabric != "shm" and syncs == "majority"
     with ExitStack() as stack:
         cluster = stack.enter_context(Cluster(old, work, port, shards=2))
         cluster.lease = None  # as the release ships it
@@ -294,6 +296,9 @@ def upgrade(old: str, new: str, fabric: str, failover: str, syncs: str, work: Pa
         for step, (member, whale) in enumerate(steps):
             if step == raise_at:
                 cluster.tool("admin", "raise-version", whale=new)
+            if leases and step == 1:
+                # Only the coordinator is new. The choice must outlive its rollback.
+                cluster.tool("admin", "set-policy", "--reads", "leased", "--wait", whale=new)
             if step == switch_at:
                 syncs = "majority" if syncs == "all" else "all"
                 cluster.tool("admin", "set-policy", "--syncs", syncs, "--wait", whale=new)
@@ -312,6 +317,10 @@ def upgrade(old: str, new: str, fabric: str, failover: str, syncs: str, work: Pa
                   flush=True)
         expect_syncs(cluster, new, syncs)
         stop_readers(readers)
+        reads = {shard["policy"]["reads"] for shard in json.loads(
+            cluster.tool("status", "--json", whale=new).stdout)["shards"]}
+        if reads != {"leased" if leases else "auto"}:
+            raise AssertionError(f"the policy for reads is {reads}")
         for counter in counters:
             counter.stops.set()
             counter.join()
