@@ -21,6 +21,15 @@ void AddUnused(const proto::SetPolicyRequest& request,
                std::vector<std::string>* unused) {
   AddUnknownFields(request.policy(), unused);
   if (request.fields().empty()) return;
+  // This is what `whale admin set-policy --reads leased` of 0.21.0 sends.
+  if (!request.policy().confirms_reads() &&
+      std::ranges::contains(request.fields(), "confirms_reads") &&
+      !std::ranges::contains(request.fields(), "leases_reads")) {
+    unused->emplace_back(
+        "this request does not choose `--reads leased`, so servers in VMs may "
+        "still confirm each read; for that choice, use the tool of the "
+        "coordinator's release, or set policy.leases_reads");
+  }
   std::vector<const google::protobuf::FieldDescriptor*> set;
   proto::Policy::GetReflection()->ListFields(request.policy(), &set);
   for (const auto* field : set) {
