@@ -1,4 +1,4 @@
-/* The writer of a volume is copied by a memory snapshot (volumes.md, "Copies").
+/* The writer of a volume is copied by a memory snapshot (volume/README.md, "Copies").
 
    Both copies have three acknowledged records for one page, and fold them in any
    portions. Record 1 sets the page's first half, and records 2 and 3 its second.

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "common/rare_branch.h"
 #include "sim/faults.h"
@@ -193,9 +194,10 @@ void VolumeRun::KeepExporting() {
 void VolumeRun::Retire(std::unique_ptr<VolumeProcess> process) {
   const absl::Status& status = process->status();
   if (absl::IsAborted(status)) RareBranch<"volume: a writer is fenced">();
-  // An export may give up.
-  if (!status.ok() && !absl::IsAborted(status) &&
-      !absl::IsUnavailable(status)) {
+  // An export may give up. No writer is copied in these runs.
+  if ((!status.ok() && !absl::IsAborted(status) &&
+       !absl::IsUnavailable(status)) ||
+      absl::StrContains(status.message(), "a copy of this process")) {
     history_.Complain(status.ToString());
   }
 }

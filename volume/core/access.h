@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -61,6 +62,7 @@ class Access {
               Decide decide, UpdateDone done);
   // As Update, but gives up if the pool is full: then `done` gets kRefused.
   // `known_version` may be 0 for a key that this generation has not written.
+  // REQUIRES: the value has no parts.
   void UpdateIfSpace(std::string key, uint64_t known_version, bool reads_first,
                      Decide decide, UpdateDone done);
   // `done` gets nothing if the store cannot list.
@@ -104,6 +106,7 @@ class Access {
     UpdateDone update_done;
     bool is_hindered = false;
     bool gives_up_if_full = false;
+    uint64_t put_hash = 0;  // with `gives_up_if_full`: of the last put's value
   };
   using JobPtr = std::unique_ptr<Job>;
 
@@ -125,6 +128,9 @@ class Access {
   absl::Status status_;
   absl::Status obstacle_;
   absl::Status refusal_;
+  // Keys and hashes of puts with an unknown outcome. A job may end without a
+  // further put, as in a full pool, and then such a put can still land.
+  std::set<std::pair<std::string, uint64_t>> unknown_puts_;
   uint64_t hindered_jobs_ = 0;
   uint64_t completed_ = 0;
   uint64_t retries_ = 0;

@@ -67,7 +67,16 @@ class RandomWriter {
         << "both copies have committed record " << pending_->first;
     pending_.reset();
   }
-  void FinishOpen() { store_.Run(); }
+  void Finish() { store_.Run(); }
+  // Commits a transaction for each byte, without waiting in between.
+  void CommitEach(const std::string& bytes) {
+    for (uint64_t i = 0; i < bytes.size(); ++i) {
+      journal_.value().Write({.offset = i, .bytes = 1, .data = &bytes[i]},
+                             [] {});
+      journal_.value().Commit();
+    }
+    store_.Run();
+  }
   std::string ReadAll() {
     std::string image(kBytes, '?');
     const auto reader =
@@ -99,6 +108,22 @@ class RandomWriter {
   bool is_folding_ = false;
 };
 
+TEST(VolumeCopies, NoRecordOfTheLoserLandsAfterThoseOfTheWinner) {
+  MemoryCluster cluster;
+  std::array<std::unique_ptr<RandomWriter>, 2> copies;
+  for (auto& copy : copies) {
+    cluster = {};
+    copy = std::make_unique<RandomWriter>(&cluster, 1);
+    copy->Finish();
+  }
+  copies[0]->CommitEach("a");
+  copies[1]->CommitEach("xyz");
+  EXPECT_TRUE(absl::IsAborted(copies[1]->status()));
+  RandomWriter next(&cluster, 2);
+  next.Finish();
+  EXPECT_EQ(next.ReadAll().substr(0, 3), std::string("a\0\0", 3));
+}
+
 TEST(VolumeCopies, NoAcknowledgedTransactionIsLost) {
   int ended = 0;
   for (uint64_t seed = 1; seed <= 400 && !HasFailure(); ++seed) {
@@ -109,7 +134,7 @@ TEST(VolumeCopies, NoAcknowledgedTransactionIsLost) {
     std::array<std::unique_ptr<RandomWriter>, 2> copies;
     for (auto& copy : copies) {
       cluster = {};
-      RandomWriter(&cluster, 1).FinishOpen();
+      RandomWriter(&cluster, 1).Finish();
       copy = std::make_unique<RandomWriter>(&cluster, 2);
       Prng past(seed);
       for (uint64_t i = past.Below(150); i > 0; --i)
@@ -133,7 +158,7 @@ TEST(VolumeCopies, NoAcknowledgedTransactionIsLost) {
       expected.replace(change.offset, change.bytes.size(), change.bytes);
     }
     RandomWriter next(&cluster, 3);
-    next.FinishOpen();
+    next.Finish();
     EXPECT_TRUE(next.ReadAll() == expected);
   }
   EXPECT_GT(ended, 0);

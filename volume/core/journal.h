@@ -138,6 +138,7 @@ class Journal {
   uint64_t stored_;  // with all before it
   uint64_t sent_;
   uint64_t committed_;
+  uint64_t alone_ = 0;  // later ones are sent only once this one is stored
 
   uint64_t record_bytes_ = 0;     // of `entries_`
   uint64_t committed_bytes_ = 0;  // the part of them up to `committed_`
