@@ -15,6 +15,11 @@
 
 namespace whale::volume {
 
+// The calls of this thread fail with kCancelled once they have waited for so
+// long, even if they make progress.
+inline constinit thread_local absl::Duration max_wait_of_thread =
+    absl::InfiniteDuration();
+
 class Patience {
  public:
   // How often Check has to be called.
@@ -28,6 +33,10 @@ class Patience {
   absl::Status Check(uint64_t progress, const absl::Status& obstacle,
                      const std::string& volume) {
     const int64_t now_ns = clock_.NowNs();
+    if (absl::Nanoseconds(now_ns - began_ns_) >= max_wait_of_thread) {
+      return absl::CancelledError(
+          absl::StrCat("volume ", volume, " is not ready; repeat the call"));
+    }
     if (progress != progress_) {
       progress_ = progress;
       since_ns_ = now_ns;
@@ -48,7 +57,8 @@ class Patience {
   const absl::Duration timeout_;
   BootClock clock_;
   uint64_t progress_;
-  int64_t since_ns_ = clock_.NowNs();
+  const int64_t began_ns_ = clock_.NowNs();
+  int64_t since_ns_ = began_ns_;
 };
 
 }  // namespace whale::volume

@@ -68,6 +68,8 @@ absl::Status Set(const std::string& name, const std::string& value,
     return SetFlag(name, value, &options->primary_reads);
   } else if (name == "shared") {
     return SetFlag(name, value, &options->is_shared);
+  } else if (name == "interruptible") {
+    return SetFlag(name, value, &options->is_interruptible);
   } else if (name == "buffer-bytes") {
     if (!absl::SimpleAtoi(value, &options->buffer_bytes)) {
       return Wrong(name, value, "a number of bytes");

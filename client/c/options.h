@@ -9,6 +9,9 @@ namespace whale::c {
 
 struct Options : ClientOptions {
   bool is_shared = false;
+  // Only for the Python package, whose main thread must return to handle
+  // signals: that thread's calls on an open volume give up after a short wait.
+  bool is_interruptible = false;
 };
 
 // `options` are names and values in turn, and end with null. Null: the

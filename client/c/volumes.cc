@@ -1,4 +1,6 @@
 // The module's functions for volumes (calls.h).
+#include <unistd.h>
+
 #include <memory>
 
 #include "client/c/calls.h"
@@ -6,21 +8,31 @@
 #include "client/c/failure.h"
 #include "client/c/options.h"
 #include "common/status_macros.h"
+#include "volume/patience.h"
 #include "whale/volume.h"
 
 struct whale_volume {
   const whale::c::OpenClient open;
   std::unique_ptr<whale::Volume> sdk;
   whale_volume_info info = {};
+  bool is_interruptible = false;
 };
 
 namespace whale::c {
 namespace {
 
-// `function` returns an absl::Status.
+// See Options::is_interruptible.
+constexpr absl::Duration kMaxInterruptibleWait = absl::Milliseconds(250);
+
+// `function` returns an absl::Status. `open`: the volume, if it is open.
 template <typename Function>
-whale_status Call(Message* why, Function function) {
+whale_status Call(Message* why, const whale_volume* open, Function function) {
   if (HasInheritedClients()) return Forked(why);
+  static thread_local const bool is_main = gettid() == getpid();
+  volume::max_wait_of_thread =
+      open != nullptr && open->is_interruptible && is_main
+          ? kMaxInterruptibleWait
+          : absl::InfiniteDuration();
   return Guarded(why, [&] {
     const absl::Status status = function();
     if (status.ok()) return WHALE_OK;
@@ -41,7 +53,7 @@ whale_volume_info ViewOf(const VolumeInfo& info) {
 
 whale_status Create(const char* const* options, const char* name,
                     uint64_t bytes, Message* why) {
-  return Call(why, [&]() -> absl::Status {
+  return Call(why, nullptr, [&]() -> absl::Status {
     WHALE_ASSIGN_OR_RETURN(const ClientOptions client, ParseOptions(options));
     return Volume::Create(client, name, bytes).status();
   });
@@ -49,9 +61,10 @@ whale_status Create(const char* const* options, const char* name,
 
 whale_status Open(const char* const* options, const char* name, uint64_t bytes,
                   whale_volume** volume, Message* why) {
-  return Call(why, [&]() -> absl::Status {
-    WHALE_ASSIGN_OR_RETURN(const ClientOptions client, ParseOptions(options));
+  return Call(why, nullptr, [&]() -> absl::Status {
+    WHALE_ASSIGN_OR_RETURN(const Options client, ParseOptions(options));
     auto made = std::make_unique<whale_volume>();
+    made->is_interruptible = client.is_interruptible;
     WHALE_ASSIGN_OR_RETURN(
         made->sdk, Volume::Open(client, {.name = name, .bytes = bytes}));
     made->info = ViewOf(made->sdk->info());
@@ -62,7 +75,7 @@ whale_status Open(const char* const* options, const char* name, uint64_t bytes,
 
 whale_status Remove(const char* const* options, const char* name,
                     Message* why) {
-  return Call(why, [&]() -> absl::Status {
+  return Call(why, nullptr, [&]() -> absl::Status {
     WHALE_ASSIGN_OR_RETURN(const ClientOptions client, ParseOptions(options));
     return Volume::Delete(client, name);
   });
@@ -70,7 +83,7 @@ whale_status Remove(const char* const* options, const char* name,
 
 whale_status List(const char* const* options, whale_volume_visit* visit,
                   void* context, Message* why) {
-  return Call(why, [&]() -> absl::Status {
+  return Call(why, nullptr, [&]() -> absl::Status {
     WHALE_ASSIGN_OR_RETURN(const ClientOptions client, ParseOptions(options));
     WHALE_ASSIGN_OR_RETURN(const auto volumes, Volume::List(client));
     for (const VolumeInfo& volume : volumes) {
@@ -91,7 +104,7 @@ const whale_volume_info* Describe(const whale_volume* volume) {
 
 whale_status Write(whale_volume* volume, uint64_t offset, const void* data,
                    uint64_t bytes, Message* why) {
-  return Call(why, [&] {
+  return Call(why, volume, [&] {
     return data == nullptr
                ? volume->sdk->Zero(offset, bytes)
                : volume->sdk->Write(offset,
@@ -100,19 +113,19 @@ whale_status Write(whale_volume* volume, uint64_t offset, const void* data,
 }
 
 whale_status Commit(whale_volume* volume, uint64_t* number, Message* why) {
-  return Call(why, [&]() -> absl::Status {
+  return Call(why, volume, [&]() -> absl::Status {
     WHALE_ASSIGN_OR_RETURN(*number, volume->sdk->Commit());
     return absl::OkStatus();
   });
 }
 
 whale_status Wait(whale_volume* volume, uint64_t number, Message* why) {
-  return Call(why, [&] { return volume->sdk->Wait(number); });
+  return Call(why, volume, [&] { return volume->sdk->Wait(number); });
 }
 
 whale_status Read(whale_volume* volume, uint64_t offset, void* buffer,
                   size_t bytes, Message* why) {
-  return Call(why, [&] {
+  return Call(why, volume, [&] {
     return volume->sdk->Read(offset, {static_cast<char*>(buffer), bytes});
   });
 }

@@ -10,11 +10,13 @@ import os
 import signal
 import subprocess
 import sys
+import threading
 import time
 import unittest
 import weakref
 from pathlib import Path
 from typing import Any, Callable, Iterator
+from unittest import mock
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.case import WHALE, TestCase  # noqa: E402
@@ -99,9 +101,9 @@ class InterruptTest(TestCase):
         yield
         self.cluster.resume(COORDINATOR, *SERVERS)
 
-    def interrupt(self, call: Callable[..., Any], *arguments: object) -> None:
+    def interrupt(self, call: Callable[..., Any], *arguments: object, after: float = 0.1) -> None:
         with self.assertRaises(KeyboardInterrupt):
-            signal.setitimer(signal.ITIMER_REAL, 0.1)
+            signal.setitimer(signal.ITIMER_REAL, after)
             list(call(*arguments))  # some return iterators
 
     def start(self, name: str) -> "subprocess.Popen[bytes]":
@@ -160,7 +162,7 @@ class InterruptTest(TestCase):
         with self.stalled():
             volume.write(0, bytes(33 << 20))
             volume.commit()
-            self.interrupt(volume.write, 0, "old")
+            self.interrupt(volume.write, 0, "old", after=1)  # it has got a thread by then
         volume.commit()
         volume.write(0, "new")
         volume.wait(volume.commit())
@@ -171,6 +173,20 @@ class InterruptTest(TestCase):
         except whale.OutOfRange:
             volume.close()
             self.assertIsNone(handle(), "the error keeps the volume open")
+
+    def test_only_a_slow_call_on_a_volume_gets_a_thread(self) -> None:
+        volume = self.enterContext(
+            whale.Volume.open("v", self.cluster.address, size=1 << 20, timeout=HOUR))
+        self.cluster.pause(COORDINATOR, *SERVERS)
+        with mock.patch("whale._volume.CallThread", side_effect=AssertionError):
+            volume.write(0, bytes(4096))
+            self.assertEqual(volume.read(0, 4096), bytes(4096))
+            volume.wait(0)
+            number = volume.commit()
+        resume = threading.Timer(1, self.cluster.resume, (COORDINATOR, *SERVERS))
+        resume.start()
+        self.addCleanup(resume.join)
+        volume.wait(number)
 
 
 if __name__ == "__main__":

@@ -5,8 +5,7 @@ import re
 import time
 from typing import Callable, Dict, Optional
 
-from ._aio_thread import CallThread
-from ._aside import CLEANUP_SECONDS
+from ._aside import CLEANUP_SECONDS, CallThread
 from ._changes import Change, Changes
 from ._driver import Driver
 from ._errors import DeadlineExceeded, Error
@@ -70,7 +69,7 @@ class ChangeReader:
         if self._is_closed:
             raise Error("the client is closed")
         if self._thread is None:
-            self._thread = CallThread("whale-changes")
+            self._thread = CallThread()
         work = self._thread.submit(read)
         result = asyncio.wrap_future(work)
         try:

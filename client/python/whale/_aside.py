@@ -1,108 +1,94 @@
-"""Makes calls of the library that block on a thread of their own, so that Ctrl-C ends the wait.
+"""Makes calls of the library that block on another thread, so that Ctrl-C ends the wait.
 
 Python runs signal handlers only in its main thread, and not while that is in the library.
-The library cannot cancel these calls, so an interrupted one continues until its timeout.
-Its result is dropped, and the program does not wait for it when it exits."""
+The library cannot cancel these calls, so an interrupted one continues until its timeout."""
 import _thread
 import contextlib
 import math
-import os
 import sys
 import threading
 import time
 # gevent replaces queue.SimpleQueue by one that cannot wait for a real thread.
 from _queue import Empty, SimpleQueue  # type: ignore[import]
-from typing import Any, Callable, Dict, Generic, List, Optional, Tuple, TypeVar
+from concurrent.futures import Future
+from typing import Any, Callable, Optional, Tuple, TypeVar
 
 from . import _green as green
 
 T = TypeVar("T")
+_Call = Tuple["Future[Any]", Callable[[], Any]]
 
 # After an interruption, the program waits so long for each step of cleaning up.
 CLEANUP_SECONDS = 0.3
 # A signal that another thread has received does not wake the main thread.
 _SLICE_SECONDS = 0.1
 
-# By process, because a forked child must not wait for a thread of its parent.
-_turns: Dict[int, Any] = {}
+
+def _run(call: Optional[_Call]) -> bool:
+    if call is None:
+        return False
+    try:
+        if call[0].set_running_or_notify_cancel():
+            call[0].set_result(call[1]())
+    except BaseException as error:
+        call[0].set_exception(error)
+        del call  # the error's traceback has this frame
+    return True
 
 
-def _of_real_threads(name: str) -> Any:
-    if green.is_patched():
-        return sys.modules["gevent.monkey"].get_original("_thread", name)
-    return getattr(_thread, name)
+def _run_all(calls: "SimpleQueue[Optional[_Call]]") -> None:
+    while _run(calls.get()):
+        pass
 
 
-class Job(Generic[T]):
-    """A function that runs on a new thread. One thread at a time may wait for it."""
+class CallThread:
+    """Runs calls in their order, and ends after the last one once this object is dropped.
+    Unlike a ThreadPoolExecutor, it does not delay the program's exit."""
 
-    def __init__(self, function: Callable[[], T]) -> None:
-        self._function = function
-        self._outcome: List[Tuple[Any, Optional[BaseException]]] = []
-        self._ended: "SimpleQueue[None]" = SimpleQueue()
-        self._is_dropped = False
+    def __init__(self) -> None:
+        self._calls: "SimpleQueue[Optional[_Call]]" = SimpleQueue()
+        self._put: Callable[[Optional[_Call]], Any] = _run
+        start = (sys.modules["gevent.monkey"].get_original("_thread", "start_new_thread")
+                 if green.is_patched() else _thread.start_new_thread)
+        # A program that is exiting gets no more threads, so the caller runs each call itself.
+        if not sys.is_finalizing():
+            with contextlib.suppress(RuntimeError):
+                start(_run_all, (self._calls,))
+                self._put = self._calls.put
 
-    def start(self, turn: Any = contextlib.nullcontext()) -> "Job[T]":
-        """The function runs while the thread holds `turn`."""
-        try:
-            _of_real_threads("start_new_thread")(self._run, (turn,))
-        except RuntimeError:  # the interpreter is exiting, or there are too many threads
-            self._run(turn)
-        return self
+    def submit(self, function: Callable[[], T]) -> "Future[T]":
+        future: "Future[T]" = Future()
+        self._put((future, function))
+        return future
 
-    def wait(self, seconds: float = math.inf) -> None:
-        end = time.monotonic() + seconds
-        while not self._outcome and time.monotonic() < end:
-            with contextlib.suppress(Empty):
-                self._ended.get(timeout=_SLICE_SECONDS)
-
-    def run(self, turn: Any = contextlib.nullcontext()) -> T:
+    def wait_for(self, function: Callable[[], T], seconds: float = math.inf) -> "Future[T]":
         """After an interruption, the function does not begin any more."""
+        future: "Future[T]" = Future()
+        ended: "SimpleQueue[bool]" = SimpleQueue()
+        future.add_done_callback(lambda _: ended.put(True))
+        end = time.monotonic() + seconds
         try:
-            self.start(turn).wait()
+            self._put((future, function))
+            while time.monotonic() < end:
+                with contextlib.suppress(Empty):
+                    ended.get(timeout=_SLICE_SECONDS)
+                    break
         except BaseException:
-            self._is_dropped = True
-            self._outcome.clear()
+            future.cancel()
+            del future  # or the traceback would keep a new client or volume open
             raise
-        result: T
-        result, error = self._outcome.pop()
-        if error is None:
-            return result
-        try:
-            raise error
-        finally:
-            del error  # its traceback has this frame
+        return future
 
-    def _run(self, turn: Any) -> None:
-        function = self._function
-        del self._function  # it may refer to the owner of this job
-        try:
-            with turn:
-                result = None if self._is_dropped else function()
-            # The traceback of the interruption must not keep a client or volume open.
-            if not self._is_dropped:
-                self._outcome.append((result, None))
-        except BaseException as error:
-            self._outcome.append((None, error))
-        self._ended.put(None)
+    def __del__(self) -> None:
+        self._calls.put(None)
 
 
-def _gets_signals() -> bool:
+def gets_signals() -> bool:
     return green.is_patched() or threading.current_thread() is threading.main_thread()
 
 
 def aside(function: Callable[[], T]) -> T:
     """With gevent, other greenlets run meanwhile."""
-    if green.is_patched():
+    if green.is_patched() or not gets_signals():
         return green.aside(function)
-    return Job(function).run() if _gets_signals() else function()
-
-
-def in_turn(function: Callable[[], T], waits: bool = True) -> T:
-    """Begins only when earlier calls of this kind have ended, so that an interrupted one
-    cannot take effect after it. `waits` is False if the function itself does not block."""
-    turn = _turns.get(os.getpid()) or _turns.setdefault(
-        os.getpid(), _of_real_threads("allocate_lock")())
-    if (waits or turn.locked()) and _gets_signals():
-        return Job(function).run(turn)
-    return function()
+    return CallThread().wait_for(function).result()

@@ -1,5 +1,6 @@
 """Locks, on those of the C library."""
 import contextlib
+import functools
 import sys
 import warnings
 import weakref
@@ -9,7 +10,7 @@ from typing import Any, Callable, Dict, Iterator, Optional, Tuple, Type
 
 from . import _green as green
 from . import _library as lib
-from ._aside import CLEANUP_SECONDS, Job
+from ._aside import CLEANUP_SECONDS, CallThread
 from ._errors import (Aborted, AlreadyExists, Error, FailedPrecondition, LockLost, LockTimeout,
                       error_of)
 from ._requests import RAISES, Data, Request, Time, to_bytes, to_ms, to_wait_ms
@@ -156,7 +157,7 @@ class Lock(LockHandle):
                  timeout: Optional[Time], allow_eviction: bool) -> None:
         super().__init__(session, name, ttl, timeout, allow_eviction)
         self._runner = runner
-        self._releasing: Optional[Job[None]] = None  # since Ctrl-C
+        self._releasing: Optional[CallThread] = None  # since Ctrl-C
 
     def acquire(self, timeout: Optional[Time] = None) -> bool:
         """Waits for other holders and for outages, by default for the timeout
@@ -165,7 +166,7 @@ class Lock(LockHandle):
         wait_ms = self._acquire_ms(timeout)
         with self._attempt() as is_current:
             if self._releasing is not None:
-                green.aside(self._releasing.wait)
+                green.aside(functools.partial(self._releasing.wait_for, lambda: None))
                 self._releasing = None
             try:
                 self._ask("acquire", wait_ms)
@@ -201,14 +202,11 @@ class Lock(LockHandle):
 
     def _release_after(self, kind: Optional[Type[BaseException]]) -> None:
         """During an outage, a release takes the client's timeout. Ctrl-C does not wait for that."""
-        def release() -> None:
-            with contextlib.suppress(Error):
-                self._block("release")
-
         if kind is not None and issubclass(kind, KeyboardInterrupt):
             self._running.clear()
-            self._releasing = Job(release).start()
-            self._releasing.wait(CLEANUP_SECONDS)
+            self._releasing = CallThread()
+            self._releasing.submit(lambda: self._block("release"))
+            self._releasing.wait_for(lambda: None, CLEANUP_SECONDS)
             return
         with contextlib.suppress(*self._hidden_by(kind)):
             self.release()

@@ -1,20 +1,30 @@
 """Volumes, by the functions whale_volume_* of the C library."""
 import ctypes
 import operator
+import os
 from ctypes import (POINTER, byref, c_char_p, c_int, c_size_t, c_uint64,
                     c_void_p)
 from types import TracebackType
-from typing import Any, List, NamedTuple, Optional, Sequence, Type, Union
+from typing import Any, Callable, List, NamedTuple, Optional, Sequence, Type, TypeVar, Union
 
 from . import _library as lib
-from ._aside import in_turn
+from ._aside import CallThread, gets_signals
 from ._errors import Error, InvalidArgument, WriteOutcome, error_of
 from ._requests import Data, to_bytes
 from ._session import options_of
 
 Cluster = Union[str, Sequence[str]]
+T = TypeVar("T")
 
 _DEFAULT_CLUSTER = "127.0.0.1:7400"
+# A call of the main thread that has waited for 250 ms gets this status, and has changed nothing.
+_CANCELLED = 1
+# A longer read would often have to be repeated for that reason.
+_MAX_DIRECT_READ_BYTES = 16 << 20
+
+# The thread of a call that is still running, or that Ctrl-C has left behind.
+_busy: List[CallThread] = []
+os.register_at_fork(after_in_child=_busy.clear)
 
 
 class VolumeInfo(NamedTuple):
@@ -65,8 +75,19 @@ def _check(status: int) -> None:
         raise error_of(status, lib.message(), WriteOutcome.UNKNOWN.value)
 
 
+def _in_turn(function: Callable[[], T]) -> T:
+    """Runs after an interrupted call, which thus cannot take effect later than this one."""
+    _busy[:] = _busy or [CallThread()]
+    ended = [_busy[0].wait_for(function)]
+    _busy.clear()
+    return ended.pop().result()  # an error's traceback must not refer to the error
+
+
 def _call(name: str, *arguments: Any) -> None:
-    in_turn(lambda: _check(_FUNCTIONS[name](*arguments)))
+    def call() -> None:
+        _check(_FUNCTIONS[name](*arguments))
+
+    return _in_turn(call) if gets_signals() else call()
 
 
 def _options(cluster: Cluster, *, timeout: Any = 5.0,
@@ -76,6 +97,7 @@ def _options(cluster: Cluster, *, timeout: Any = 5.0,
              buffer_bytes: Optional[int] = None, token_file: Optional[str] = None) -> Any:
     options = options_of(cluster, timeout, token, tls_ca, tls_cert, tls_key,
                          allow_plaintext, fabric, buffer_bytes, token_file=token_file)
+    options["interruptible"] = "true"
     words = [word.encode() for pair in options.items() for word in pair]
     return (c_char_p * (len(words) + 1))(*words, None)
 
@@ -120,9 +142,6 @@ class Volume:
 
     def __init__(self, handle: c_void_p) -> None:
         self._handle: Optional[c_void_p] = handle
-        # Only committed transactions make a write wait. So after one write, the
-        # others of its transaction need no thread, which costs more than they do.
-        self._has_written = False
         self.info = _info_of(_FUNCTIONS["describe"](handle).contents)
 
     @staticmethod
@@ -145,7 +164,7 @@ class Volume:
             _check(_FUNCTIONS["open"](*arguments, byref(handle)))
             return Volume(handle)
 
-        return in_turn(open_it)
+        return _in_turn(open_it) if gets_signals() else open_it()
 
     @staticmethod
     def delete(name: str, cluster: Cluster = _DEFAULT_CLUSTER,
@@ -170,18 +189,16 @@ class Volume:
     def write(self, offset: int, data: Data) -> None:
         """Adds a write to the open transaction, which can have 500 MiB."""
         content = to_bytes(data)
-        self._call("write", _unsigned(offset), content, len(content), waits=not self._has_written)
-        self._has_written = True
+        self._call("write", _unsigned(offset), content, len(content))
 
     def zero(self, offset: int, size: int) -> None:
         """As a write of zeros. Whole pages of 4 KiB give their space back."""
-        self._call("zero", _unsigned(offset), _unsigned(size), waits=not self._has_written)
+        self._call("zero", _unsigned(offset), _unsigned(size))
 
     def commit(self) -> int:
         """Ends the open transaction and returns its number. Does not wait."""
         number = c_uint64()
-        self._has_written = False
-        self._call("commit", byref(number), waits=False)
+        self._call("commit", byref(number))
         return number.value
 
     def wait(self, number: int) -> None:
@@ -193,7 +210,7 @@ class Volume:
         # The library refuses a range that is too long before it uses the buffer.
         fits = _unsigned(offset) + _unsigned(size) <= self.size
         buffer = ctypes.create_string_buffer(size if fits else 1)
-        self._call("read", offset, buffer, size)
+        self._call("read", offset, buffer, size, is_long=size > _MAX_DIRECT_READ_BYTES)
         return buffer.raw
 
     def close(self) -> None:
@@ -208,14 +225,20 @@ class Volume:
                  traceback: Optional[TracebackType]) -> None:
         self.close()
 
-    def _call(self, name: str, *arguments: Any, waits: bool = True) -> None:
-        def call() -> None:
-            handle = self._handle
-            if handle is None:
-                raise Error("the volume is closed")
-            try:
-                _check(_FUNCTIONS[name](handle, *arguments))
-            finally:
-                del handle  # or the traceback of an error would keep the volume open
+    def _call(self, name: str, *arguments: Any, is_long: bool = False) -> None:
+        # A thread costs more than most calls, so only those that turn out to be slow get one.
+        if (((is_long or _busy) and gets_signals()) or
+                self._try(name, arguments, _CANCELLED) == _CANCELLED):
+            _in_turn(lambda: self._try(name, arguments))
 
-        in_turn(call, waits)
+    def _try(self, name: str, arguments: Sequence[Any], tolerated: int = 0) -> int:
+        handle = self._handle
+        if handle is None:
+            raise Error("the volume is closed")
+        try:
+            status: int = _FUNCTIONS[name](handle, *arguments)
+        finally:
+            del handle  # or the traceback of an error would keep the volume open
+        if status != tolerated:
+            _check(status)
+        return status
