@@ -334,6 +334,8 @@ TEST_F(CommandsTest, KeyWithATtlBeyondTheLimitStays) {
     Say(line);
     EXPECT_EQ(Say("ttl k"), ":-1\r\n") << line;
   }
+  // As in Redis, every TTL is less than none.
+  EXPECT_EQ(Say("expire k 2147483647 lt"), ":1\r\n");
 }
 
 TEST_F(CommandsTest, ScriptsOfLocks) {
