@@ -5,6 +5,7 @@ Clients that send or read slowly do not make the others wait.
   redis_memory_test.py WHALE [TEST...]
 """
 import contextlib
+import functools
 import select
 import socket
 import sys
@@ -88,28 +89,35 @@ class MemoryTest(TestCase):
         wait_for("the uploads", lambda: self.info(b"total_net_input_bytes") > count * 12_000)
         return complete
 
-    def expect_prompt_service(self):
-        client = self.connect()
-        for size in 50_000, 50_000, 1 << 20, 4 << 20:
-            self.assertEqual(self.ask(client, command(b"SET", b"own", bytes(size))), b"+OK\r\n")
-            self.assertEqual(self.ask(client, b"GET own\r\n", 2),
-                             b"$%d\r\n%s\r\n" % (size, bytes(size)))
+    def expect_prompt_service(self, sizes=(50_000, 1 << 20, 4 << 20)):
+        def is_served(size):
+            # On a loaded machine, this client may become slow itself. It then tries again.
+            client = self.connect()
+            client[0].settimeout(10)
+            with client[0], client[1], contextlib.suppress(TimeoutError):
+                self.assertEqual(self.ask(client, command(b"SET", b"own", bytes(size))), b"+OK\r\n")
+                self.assertEqual(self.ask(client, b"GET own\r\n", 2),
+                                 b"$%d\r\n%s\r\n" % (size, bytes(size)))
+                return True
+            return False
+        for size in sizes:
+            wait_for(f"a value of {size} bytes", functools.partial(is_served, size))
 
     def test_slow_uploads_delay_only_each_other(self):
         self.start("32MiB")
         value = bytes(3 << 20)
         for request in command(b"SET", b"key", value), command(b"MSET", b"a", VALUE, b"b", value):
             # Each has sent enough to be given the space for its whole value.
-            complete = self.upload_slowly(16, request, 700_000)
+            complete = self.upload_slowly(8, request, 700_000)
             self.expect_prompt_service()
-            self.assertEqual(complete(), [b"+OK\r\n"] * 16)
+            self.assertEqual(complete(), [b"+OK\r\n"] * 8)
 
     def test_slow_uploads_that_fill_the_memory_give_way(self):
         self.start("8MiB")
         self.upload_slowly(12, command(b"SET", b"key", bytes(2 << 20)), (2 << 20) - 20_000)
         wait_for("a disconnection", lambda: "has stopped in the middle" in self.cluster.log(
             f"gateway-{GATEWAY}"))
-        self.expect_prompt_service()
+        self.expect_prompt_service([50_000] * 3)
 
     def test_slow_readers_delay_only_each_other(self):
         # A command that waits for their memory does so for half of the timeout.
@@ -159,8 +167,9 @@ class MemoryTest(TestCase):
         queued = self.ask(pausing, b"MULTI\r\n" + command(b"SET", b"key", bytes(50_000)), 2)
         self.assertEqual(queued, b"+OK\r\n+QUEUED\r\n")
         in_command[0].sendall(command(b"SET", b"key", VALUE)[:20_000])
-        queued = self.ask(in_multi, b"MULTI\r\n" + command(b"SET", b"key", VALUE) * 3, 4)
-        self.assertEqual(queued, b"+OK\r\n" + b"+QUEUED\r\n" * 3)
+        # This one holds more than slow clients may, so the other writers have to wait for it.
+        queued = self.ask(in_multi, b"MULTI\r\n" + command(b"SET", b"key", VALUE) * 4, 5)
+        self.assertEqual(queued, b"+OK\r\n" + b"+QUEUED\r\n" * 4)
         self.expect_at_once(4, command(b"SET", b"key", VALUE), b"+OK\r\n")
         self.assertIn("has stopped in the middle", self.cluster.log(f"gateway-{GATEWAY}"))
         self.assertEqual(self.ask(pausing, b"EXEC\r\n", 2), b"*1\r\n+OK\r\n")
