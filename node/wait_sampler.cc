@@ -10,15 +10,6 @@ constexpr int64_t kWaitSampleNs = 10'000'000;
 // Timers and turns are always a little late.
 constexpr int64_t kLateTurnStartNs = 5'000'000;
 
-// All requests that wait at the replica wait for `thread`.
-ShardWaits BehindThread(ShardWaits waits, Wait thread) {
-  for (Wait* wait :
-       {&waits.unordered, &waits.commit, &waits.replicas, &waits.read}) {
-    if (*wait) *wait = thread;
-  }
-  return waits;
-}
-
 }  // namespace
 
 void WaitSampler::Sample(int64_t now_ns, std::span<const fabric::Event> polled,
@@ -34,12 +25,13 @@ void WaitSampler::Sample(int64_t now_ns, std::span<const fabric::Event> polled,
   const bool is_late = expected_ns < now_ns - kLateTurnStartNs;
   const int64_t late_from_ns = is_late ? expected_ns : now_ns;
   for (const auto& replica : *replicas_) {
-    const ShardWaits waits = replica->Waits();
+    ShardWaits waits = replica->Waits();
     if (!waits.any()) continue;
     WaitHistory& history = runtime_->slow.HistoryOf(replica->shard());
     history.Add(sampled_ns_, late_from_ns, waits);
-    history.Add(late_from_ns, now_ns,
-                BehindThread(waits, {WaitStage::kCpu, runtime_->options.id}));
+    const Wait thread{WaitStage::kCpu, runtime_->options.id};
+    waits.unordered = waits.commit = waits.replicas = waits.read = thread;
+    history.Add(late_from_ns, now_ns, waits);
   }
   sampled_ns_ = now_ns;
 

@@ -150,9 +150,9 @@ TEST_F(SlowRequestsTest, SlowDiskOfABackupIsInBothLogs) {
   Run(kSecond);
   EXPECT_THAT(LinesOf(1), ElementsAre(HasSubstr("server 3 (commit)")));
   EXPECT_THAT(LinesOf(2), IsEmpty());
-  EXPECT_THAT(
-      LinesOf(3),
-      ElementsAre(ContainsRegex("^slow disk: a sync .* about [67].. ms$")));
+  EXPECT_THAT(LinesOf(3),
+              ElementsAre(ContainsRegex(
+                  "^slow disk: a sync .* about [67].. ms .disk.$")));
 }
 
 TEST_F(SlowRequestsTest, TwoSlowDisksUnderMajoritySyncs) {
@@ -193,8 +193,8 @@ TEST_F(SlowRequestsTest, RequestArrivesAtAPausedPrimary) {
   Pause(1, kStallNs);
   ASSERT_TRUE(Write("key", 10));
   EXPECT_THAT(LinesOf(1),
-              ElementsAre(AllOf(HasSubstr("1 request arrived during a pause"),
-                                HasSubstr("the thread of server 1"))));
+              ElementsAre(AllOf(HasSubstr("the thread of server 1"),
+                                HasSubstr("1 request waited for it (cpu)"))));
   EXPECT_EQ(Slow(1, WaitStage::kCpu), 1U);
 }
 
@@ -225,7 +225,7 @@ TEST_F(SlowRequestsTest, SlowLinkOfAClientWithALargeValue) {
   Begin();
   SetRoundTrip(client_->node(), /*ms=*/300);
   ASSERT_TRUE(Write("key", 100'000));
-  EXPECT_THAT(LinesOf(1), ElementsAre(HasSubstr("send the value (value)")));
+  EXPECT_THAT(LinesOf(1), ElementsAre(HasSubstr("from the client (value)")));
 }
 
 TEST_F(SlowRequestsTest, ConfirmationOfAReadNamesTheSilentMember) {

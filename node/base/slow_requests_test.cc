@@ -16,6 +16,7 @@ namespace {
 
 using ::testing::ElementsAre;
 using ::testing::EndsWith;
+using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
 constexpr int64_t kMs = 1'000'000;
@@ -65,18 +66,18 @@ TEST(SlowRequests, EachCauseHasItsOwnLimitAndAllRequestsCount) {
   slow.HistoryOf(kShard).Add(0, 60'000 * kMs,
                              {Lsn(200), Lsn(100), kWindow, kCommit});
   const auto write = [&slow](uint64_t lsn, int64_t at_ms) {
-    slow.OnWrite(kShard, {}, 0, {0, Lsn(lsn)}, at_ms * kMs);
+    slow.OnReply(kShard, {0, Lsn(lsn)}, {}, at_ms * kMs);
   };
   for (int i = 0; i < 100; ++i) write(150, 500);
   EXPECT_THAT(slow.Recurring(500 * kMs), IsEmpty());
   write(250, 600);
+  write(150, 10'400);
   write(150, 10'500);
-  EXPECT_THAT(
-      lines,
-      ElementsAre(EndsWith("server 2 (commit)"), EndsWith("(window)"),
-                  EndsWith("; so did 99 more since the last such line")));
+  EXPECT_THAT(lines,
+              ElementsAre(EndsWith("server 2 (commit)"), EndsWith("(window)"),
+                          HasSubstr("took 10500 ms")));
   EXPECT_EQ(counters.slow_requests[static_cast<size_t>(WaitStage::kCommit)],
-            101U);
+            102U);
 }
 
 }  // namespace

@@ -1,110 +1,109 @@
 #include "node/primary/primary_waits.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 
 #include "primary/wait_reason.h"
 
 namespace whale::node {
+namespace {
 
-ShardWaits PrimaryWaits::Find() const {
+using BackupSpan = std::span<const BackupChannel>;
+
+// Returns the first backup in the chain whose place matches, or else `self`.
+ServerId FirstBackupOr(ServerId self, BackupSpan backups, auto matches) {
+  for (size_t b = 0; b < backups.size(); ++b) {
+    if (matches(b)) return backups[b].id();
+  }
+  return self;
+}
+
+// REQUIRES: the oldest record that is not committed is durable at `self`.
+Wait WaitForBackups(const metadata_mcast::CommitTracker& tracker, ServerId self,
+                    BackupSpan backups, bool relays) {
+  const Lsn oldest = tracker.committed();
+  const auto acked = [&](size_t b) { return tracker.acked(b + 1) > oldest; };
+  const auto syncs = [&](size_t b) { return tracker.synced(b + 1) <= oldest; };
+  const ServerId late = FirstBackupOr(self, backups, std::not_fn(acked));
+  // With spare syncs, all members may have the record, and too few disks.
+  if (late == self)
+    return {WaitStage::kDisk, FirstBackupOr(self, backups, syncs)};
+  // If no backup has replied, this server's own link is as likely the cause.
+  // But relayed records reach each backup only through the one before it.
+  const bool all_are_late = backups.size() > 1 && !relays &&
+                            FirstBackupOr(self, backups, acked) == self;
+  return {WaitStage::kCommit, all_are_late ? ServerId() : late};
+}
+
+Wait WaitOfDeferred(primary::WaitReason reason, const ShardParts& parts,
+                    BackupSpan backups, ServerId least_replicated) {
+  const ServerId self = parts.runtime->options.id;
+  const logstore::Log& log = parts.state->log;
+  const uint64_t next = log.SegmentOf(log.end()) + 1;
+  switch (reason) {
+    case primary::WaitReason::kPacing:
+      return {WaitStage::kCpu, self};  // the turn's scan budget is used up
+    case primary::WaitReason::kWindow:
+      return {WaitStage::kWindow, least_replicated};
+    case primary::WaitReason::kLearner:
+      return {WaitStage::kLearner};
+    case primary::WaitReason::kSegment:
+      return {WaitStage::kSegment, FirstBackupOr(self, backups, [&](size_t b) {
+                return log.HasSegment(next) && !backups[b].HasSegment(next);
+              })};
+    case primary::WaitReason::kSpace:
+      break;
+  }
+  const auto fullest =
+      std::ranges::max_element(backups, {}, &BackupChannel::fullness);
+  const bool is_backup = fullest != backups.end() &&
+                         fullest->fullness() > parts.state->space.fullness();
+  return {WaitStage::kSpace, is_backup ? fullest->id() : self};
+}
+
+}  // namespace
+
+ShardWaits WaitsOfWrites(const ShardParts& parts, const PrimaryWrites& writes,
+                         BackupSpan backups, bool waits_for_own_disk,
+                         bool relays) {
+  const ServerId self = parts.runtime->options.id;
+  const primary::Committer& committer = writes.committer();
   ShardWaits waits{.end = parts.state->log.end(),
-                   .committed = writes.committer().committed()};
-  if (waits.committed < waits.end) waits.commit = OfCommit();
-  if (writes.committer().awaits_replication()) {
-    waits.replicas = {WaitStage::kReplicas, LeastReplicated()};
+                   .committed = committer.committed()};
+  // Backups get no metadata of a record that is not durable here, so they are
+  // not to blame before that.
+  if (committer.tracker().acked(0) > waits.committed) {
+    waits.commit = WaitForBackups(committer.tracker(), self, backups, relays);
+  } else if (waits.committed < waits.end) {
+    waits.commit = {waits_for_own_disk ? WaitStage::kDisk : WaitStage::kPacing,
+                    self};
+  }
+  // If all that is committed is replicated, the commit is what is late.
+  const Lsn replicated = committer.replicated();
+  const ServerId least_replicated =
+      waits.commit && replicated >= waits.committed
+          ? waits.commit.server
+          : FirstBackupOr(self, backups, [&](size_t b) {
+              return committer.progress().replicated(b) <= replicated;
+            });
+  if (committer.awaits_replication()) {
+    waits.replicas = {WaitStage::kReplicas, least_replicated};
   }
   if (writes.ordering().has_deferred()) {
-    waits.unordered = OfDeferred();
+    waits.unordered = WaitOfDeferred(
+        writes.ordering().waits_for().value_or(primary::WaitReason::kSpace),
+        parts, backups, least_replicated);
   } else if (writes.gate().has_waiting()) {
     // With nothing in flight, writes wait at the gate only for their turn.
     waits.unordered = waits.commit
                           ? Wait{WaitStage::kPacing, waits.commit.server}
-                          : Wait{WaitStage::kCpu, self()};
+                          : Wait{WaitStage::kCpu, self};
   } else if (writes.has_holds()) {
     waits.unordered = {WaitStage::kConflict};
   }
   return waits;
-}
-
-Wait PrimaryWaits::OfCommit() const {
-  const metadata_mcast::CommitTracker& tracker = writes.committer().tracker();
-  const Lsn committed = tracker.committed();
-  // Backups get no metadata of a record that is not durable here, so they are
-  // not to blame before that.
-  if (tracker.acked(0) <= committed) {
-    return {waits_for_own_disk ? WaitStage::kDisk : WaitStage::kPacing, self()};
-  }
-  size_t late = 0;
-  ServerId first;
-  for (size_t b = 0; b < backups.size(); ++b) {
-    if (tracker.acked(b + 1) > committed) continue;
-    if (late++ == 0) first = backups[b].id();
-  }
-  // If no backup has replied, this server's own link is as likely the cause.
-  // But relayed records reach each backup only through the one before it.
-  const bool all_are_late = late > 1 && late == backups.size() && !relays;
-  if (late > 0) return {WaitStage::kCommit, all_are_late ? ServerId() : first};
-  // With spare syncs, all members have the record, and too few disks do.
-  for (size_t b = 0; b < backups.size(); ++b) {
-    if (tracker.synced(b + 1) <= committed) {
-      return {WaitStage::kDisk, backups[b].id()};
-    }
-  }
-  return {WaitStage::kDisk, self()};
-}
-
-Wait PrimaryWaits::OfDeferred() const {
-  using primary::WaitReason;
-  switch (writes.ordering().waits_for().value_or(WaitReason::kSpace)) {
-    case WaitReason::kPacing:
-      return {WaitStage::kCpu, self()};  // the turn's scan budget is used up
-    case WaitReason::kWindow:
-      return {WaitStage::kWindow, LeastReplicated()};
-    case WaitReason::kLearner:
-      return {WaitStage::kLearner};
-    case WaitReason::kSegment:
-      return {WaitStage::kSegment, WithoutSegment()};
-    case WaitReason::kSpace:
-      break;
-  }
-  return {WaitStage::kSpace, Fullest()};
-}
-
-ServerId PrimaryWaits::LeastReplicated() const {
-  const primary::Committer& committer = writes.committer();
-  // All that is committed is replicated, so the commit is what is late.
-  if (committer.replicated() >= committer.committed() &&
-      committer.committed() < parts.state->log.end()) {
-    return OfCommit().server;
-  }
-  for (size_t b = 0; b < backups.size(); ++b) {
-    if (committer.progress().replicated(b) <= committer.replicated()) {
-      return backups[b].id();
-    }
-  }
-  return self();
-}
-
-ServerId PrimaryWaits::WithoutSegment() const {
-  const logstore::Log& log = parts.state->log;
-  const uint64_t next = log.SegmentOf(log.end()) + 1;
-  if (!log.HasSegment(next)) return self();
-  for (const BackupChannel& backup : backups) {
-    if (!backup.HasSegment(next)) return backup.id();
-  }
-  return self();
-}
-
-ServerId PrimaryWaits::Fullest() const {
-  ServerId fullest = self();
-  uint32_t fullness = parts.state->space.fullness();
-  for (const BackupChannel& backup : backups) {
-    if (backup.fullness() <= fullness) continue;
-    fullness = backup.fullness();
-    fullest = backup.id();
-  }
-  return fullest;
 }
 
 }  // namespace whale::node
