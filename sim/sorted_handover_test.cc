@@ -106,6 +106,21 @@ TEST_F(SortedHandoverTest, GracefulStopPassesABackupInMaintenance) {
   EXPECT_EQ(Primary(), 3U);
 }
 
+TEST_F(SortedHandoverTest, MoveOfThePrimarysReplica) {
+  ClusterSetup setup = Usual();
+  setup.servers = 4;
+  setup.replicas = 3;
+  BeginWithAScan(setup);
+  ASSERT_EQ(Primary(), 1U);
+  proto::MoveShardRequest request;
+  request.set_from_server_id(1);
+  request.set_to_server_id(4);
+  ASSERT_TRUE(cluster_->coordinator().Ask([&](proto::StoredState* state) {
+    return control::PlanMoveShard(request, state);
+  }));
+  ExpectThatOnlyTheNewPrimaryHasSorted();
+}
+
 TEST_F(SortedHandoverTest, ShardWithoutScansSortsNothing) {
   Begin();
   StartMaintenance(1);
