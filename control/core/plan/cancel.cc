@@ -13,6 +13,7 @@
 #include "control/core/state/plan_revision.h"
 #include "control/core/state/server_list.h"
 #include "control/core/state/shard_plan.h"
+#include "control/core/state/workers.h"
 #include "proto/refusal.h"
 
 namespace whale::control {
@@ -96,12 +97,17 @@ void KeepInService(const std::set<uint32_t>& servers, proto::StoredState* state,
 // would count on it, and wait for it without end.
 void RemoveUnstarted(proto::StoredState* state,
                      std::vector<std::string>* lines) {
+  const auto stays = [&](uint32_t id) {
+    return HasEverCome(*state, id) || IsNeeded(*state, id);
+  };
   for (proto::StoredServer& server : *state->mutable_servers()) {
-    if (HasEverCome(server) || IsNeeded(*state, server.server_id())) continue;
+    // A host cannot run with only some of its workers.
+    const uint32_t id = server.server_id();
+    const uint32_t host = WorkersOf(*state) == 1 ? id : HostOfWorker(id);
+    if (std::ranges::any_of(ServersNamed(*state, host), stays)) continue;
     server.set_plan(proto::SERVER_REMOVING);
-    lines->push_back(
-        absl::StrCat("server ", server.server_id(),
-                     " has never started, and leaves the cluster"));
+    lines->push_back(absl::StrCat(
+        "server ", id, " has never started, and leaves the cluster"));
   }
 }
 

@@ -279,6 +279,25 @@ TEST_F(Controllers, CancelForgetsOnlyAddedServersThatHaveNeverStarted) {
   EXPECT_EQ(PlanText(), before);
 }
 
+// The shard is getting a second replica at one of the workers of host 2.
+TEST(CancelTest, RemovesAllWorkersOfAHostOrNone) {
+  proto::StoredState state;
+  state.set_workers(2);
+  for (const uint32_t id : {101, 102, 201, 202, 301, 302}) {
+    proto::StoredServer* const server = state.add_servers();
+    server->set_server_id(id);
+    if (id < 200) server->set_pool_uuid("pool");
+  }
+  proto::StoredShard* const shard = state.add_shards();
+  shard->add_members(101);
+  for (const uint32_t id : {101, 201}) shard->add_placed(id);
+  ASSERT_TRUE(PlanCancel({}, &state).ok());
+  for (const proto::StoredServer& server : state.servers()) {
+    EXPECT_EQ(server.plan() == proto::SERVER_REMOVING, server.server_id() > 300)
+        << server.server_id();
+  }
+}
+
 TEST_F(Controllers, RepairContinuesBesideAMistypedReplacement) {
   AddStoppedServer(4);
   cluster_.Kill(3);
