@@ -65,7 +65,11 @@ class PageRepliesTest(PageCase):
         return commands
 
     def assert_calm_during(self, plans):
-        """Runs one plan after the other, until a reply has met the short pause of one."""
+        """Runs one plan after the other under load, until a reply has met the short pause of
+        one. Returns the view of that reply."""
+        self.cluster.spawn("writes", "bench", "ycsb", "--workload", "w", "--records", 10,
+                           "--value-bytes", 100_000, "--operations", 10 ** 9, "--rate", 100,
+                           "--quiet")
         replies = []
 
         def has_met_a_pause():
@@ -76,17 +80,21 @@ class PageRepliesTest(PageCase):
             self.assertEqual(plan.returncode, 0)
             return not all(reply["all_active"] for reply in replies)
         wait_for("a reply during the pause", has_met_a_pause)
-        paused = [reply for reply in replies if not reply["all_active"]]
-        for view in self.page.views(*paused):
-            self.assertEqual((view["level"], view["warnings"]), ("wait", []), view)
-            self.assertRegex(view["line"], "^a planned change pauses shard")
-            self.assertFalse([chain for chain in view["chains"] if chain["troubled"]])
-        return self.page.views(paused[0])[0]
+        views = self.page.views(*replies)
+        for reply, view in zip(replies, views):
+            self.assertFalse([one for chain in view["chains"] for one in chain["stations"]
+                              if one["trouble"]], view)
+            # A busy machine rightly causes these warnings.
+            if reply["slow_replicas"] or any(" slow" in line for line in reply["warnings"]):
+                continue
+            self.assertIn(view["level"], ("good", "note", "wait"), view)
+            self.assertEqual(view["warnings"], [], view)
+        paused = next(view for reply, view in zip(replies, views) if not reply["all_active"])
+        self.assertRegex(paused["line"], "^a planned change pauses shard")
+        return paused
 
     def test_new_chain_is_no_failure(self):
         self.start(self.new_cluster(shards=1))
-        self.load()
-        self.page.view_with("none")
         view = self.assert_calm_during(
             ("set-chain", 0, chain) for chain in cycle(("3,1,2", "1,2,3")))
         self.assertEqual((view["title"], view["cure"]),
@@ -96,8 +104,6 @@ class PageRepliesTest(PageCase):
         cluster = self.new_cluster(shards=2)
         cluster.server_flags[-1] = "512MiB"
         self.start(cluster)
-        self.load()
-        self.page.view_with("none")
         view = self.assert_calm_during(("split", "--shards", shards) for shards in count(3))
         self.assertRegex(view["title"], r"^Splitting to \d shards$")
 

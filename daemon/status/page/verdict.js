@@ -62,12 +62,11 @@ function copiesLeft({shards}) {
       named('server', holders)}. If that copy is lost, so are the newest writes.`;
 }
 
-function plannedPause(status, {shards, summary}) {
+function plannedPause(status, {shards}) {
   const reasons = shards.map((shard) => status.shards[shard].why_not);
   return {
     title: `${capitalized(named('shard', shards))} ${
         shards.length === 1 ? 'pauses' : 'pause'} as planned`,
-    line: summary,
     text: 'Clients wait, and continue by themselves.',
     cure: 'Nothing to do.',
     ...status.split && splitting(status),
@@ -149,7 +148,14 @@ function catchingUp(status) {
 // No server has failed, or that would be the cause.
 function incomplete(status) {
   const awaited = [...new Set(status.moves.filter((m) => !m.leaving).map((m) => m.server))];
-  if (awaited.length === 0) return {title: 'Not all replicas are ready', text: copiesLeft(status)};
+  if (awaited.length === 0) {
+    // Just before and after each change, the members of a shard are not in step. If corruption,
+    // a link or a disk were the cause, there would be a warning.
+    return status.warnings.length > 0 ?
+        {title: 'Not all replicas are ready', text: copiesLeft(status)} :
+        {level: 'wait', title: 'Replicas are completing a change', text: copiesLeft(status),
+         cure: 'Nothing to do.'};
+  }
   return {
     title: `Planned replicas wait for ${named('server', awaited)}`,
     text: copiesLeft(status),
@@ -287,14 +293,15 @@ function powerLoss({servers, shards}) {
 export function explain(status) {
   const {level, cause, summary, advice} = status.verdict;
   const words = BY_CAUSE[cause] ?? titled(capitalized(level));
-  return {
+  const view = {
     level: CALM[cause] ?? (level === 'unavailable' ? 'bad' : 'warn'),
-    line: `${level}: ${summary}`,
     risk: powerLoss(status),
     // The words above repeat a warning that ends in the verdict's advice.
     warnings: status.warnings.filter((warning) => !advice || !warning.endsWith(advice)),
     ...words(status, status.verdict),
   };
+  // The word "unavailable" or "degraded" would make a step of normal work sound like a failure.
+  return {...view, line: view.level === 'wait' ? summary : `${level}: ${summary}`};
 }
 
 const SERVERS_UNKNOWN = 'This page cannot know whether the servers run. If they do, connected ' +
