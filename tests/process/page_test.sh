@@ -76,6 +76,7 @@ expect "all is well" "All is well" "$TITLE"
 expect "three shards with their roles" \
   '^(primary mirror tail; ){2}primary mirror tail$' "$ROLES"
 expect "memory does not survive a power loss" 'may lose all data in a power loss' "$(text_of verdict-risk)"
+expect "the way of reads is named" 'Reads are leased, because .* share one machine' "$(text_of story)"
 expect "a wire goes from the primary to the tail" '^wire sends,wire passes,wire gets last$' \
   '[...document.querySelectorAll(".chain:first-child .wire")].filter((wire) => wire.offsetWidth)
      .map((wire) => wire.className).join()'

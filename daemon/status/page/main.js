@@ -77,6 +77,7 @@ function show(status) {
   for (const id of ['numbers', 'shards']) byId(id).hidden = !formed;
   byId('history').hidden = status.changes.length === 0;
   if (formed) {
+    setText(byId('reads'), status.reads && `Reads are ${status.reads}.`);
     showNumbers(byId('numbers'), status, rates);
     chains.update(status, rates);
     showWatermarks(byId('watermarks'), byId('watermark-rows'), status);

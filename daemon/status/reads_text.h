@@ -1,6 +1,7 @@
-// The line of `whale status` that says whether reads are confirmed, and why.
-#ifndef WHALE_TOOLS_STATUS_READS_TEXT_H_
-#define WHALE_TOOLS_STATUS_READS_TEXT_H_
+// The line of `whale status` and of the status page that says whether reads are
+// confirmed, and why.
+#ifndef WHALE_DAEMON_STATUS_READS_TEXT_H_
+#define WHALE_DAEMON_STATUS_READS_TEXT_H_
 
 #include <cstdint>
 #include <map>
@@ -13,7 +14,7 @@
 #include "daemon/status/status_lookup.h"
 #include "proto/control.pb.h"
 
-namespace whale::tools {
+namespace whale::daemon {
 
 // Returns how reads are served, and why.
 inline std::pair<const char*, const char*> ReadProofWords(
@@ -39,12 +40,12 @@ inline std::pair<const char*, const char*> ReadProofWords(
 }
 
 // Returns an empty string while no replica serves.
-inline std::string ReadsLine(const proto::ClusterStatus& status) {
+inline std::string ReadsText(const proto::ClusterStatus& status) {
   std::map<proto::ReadProof, std::set<uint32_t>> servers_by_proof;
   for (const proto::ShardEntry& shard : status.map().shards()) {
     for (const uint32_t server : shard.members()) {
-      const proto::ShardReport* replica = daemon::ShardOf(
-          daemon::ReportOf(status, server).report, shard.shard());
+      const proto::ShardReport* replica =
+          ShardOf(ReportOf(status, server).report, shard.shard());
       if (replica == nullptr || replica->phase() != proto::SHARD_ACTIVE ||
           replica->epoch() != shard.epoch()) {
         continue;
@@ -60,7 +61,7 @@ inline std::string ReadsLine(const proto::ClusterStatus& status) {
   std::string line;
   for (const auto& [proof, servers] : servers_by_proof) {
     const auto [how, why] = ReadProofWords(proof);
-    absl::StrAppend(&line, line.empty() ? "reads: " : "; ", how);
+    absl::StrAppend(&line, line.empty() ? "" : "; ", how);
     if (servers_by_proof.size() > 1) {
       absl::StrAppend(&line,
                       servers.size() > 1 ? " on servers " : " on server ",
@@ -68,9 +69,9 @@ inline std::string ReadsLine(const proto::ClusterStatus& status) {
     }
     absl::StrAppend(&line, ", because ", why);
   }
-  return line.empty() ? line : line + "\n";
+  return line;
 }
 
-}  // namespace whale::tools
+}  // namespace whale::daemon
 
-#endif  // WHALE_TOOLS_STATUS_READS_TEXT_H_
+#endif  // WHALE_DAEMON_STATUS_READS_TEXT_H_
