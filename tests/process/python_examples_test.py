@@ -1,7 +1,7 @@
 #!/usr/bin/python3 -B
-"""Runs the C++, C and Python examples of the pages about clients. Only the ports differ.
+"""Runs the examples of docs/clients.md and of client/example/. Only the ports differ.
 
-  python_examples_test.py WHALE CPP_EXAMPLES C_EXAMPLES [TEST...]
+  python_examples_test.py WHALE CPP_EXAMPLES C_EXAMPLE C_TASKS C_TLS [TEST...]
 """
 import os
 import shutil
@@ -14,8 +14,9 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from support.cluster import ROOT, DevCluster, reserve_ports, run  # noqa: E402
 from support.examples import command_of, program_of  # noqa: E402
+from support.java import SHORT_RUN, jar_of  # noqa: E402
 
-WHALE, CPP, C = (Path(sys.argv.pop(1)).resolve() for _ in range(3))
+WHALE, CPP, C, C_TASKS, C_TLS = (Path(sys.argv.pop(1)).resolve() for _ in range(5))
 BUILD = WHALE.parents[1]
 PYTHON = ("env", f"PYTHONPATH={ROOT}/client/python", f"LD_LIBRARY_PATH={BUILD}/client/c",
           sys.executable)
@@ -33,12 +34,15 @@ class ExamplesTest(unittest.TestCase):
             DevCluster(str(WHALE), self.work, PORT, "--fabric", "tcp"))
         self.start_tls_cluster()
         cluster.tool("load", "-", stdin=b"order/2024-1\tbook\nprize\tonce\n{cart7}wanted\tpen\n")
-        self.assertRegex(run(CPP).stdout, rb"^hello has version \d+\n1\norder/2024-1 book\n$")
+        self.assertRegex(run(CPP).stdout, rb"^hello has version \d+\n1\norder/2024-1 book\n"
+                                          rb"hello visitor 1\n$")
         for key, value in (("{cart7}bought", b"pen"), ("other", b"value"), ("key999", b"value"),
                            ("key", b"header" + bytes(12288))):
             self.assertEqual(cluster.tool("get", key).stdout, value)
-        self.assertRegex(run(C).stdout, rb"^hello\n2\ntoken [1-9]\d*\nonce\norder/2024-1\n"
-                                        rb"0 changes before w1\.\S+\n$")
+        self.assertEqual(run(C).stdout, b"hello\n")
+        self.assertEqual(run(C_TLS, os.environ["WHALE_TLS_CLUSTER"]).stdout, b"written\n")
+        self.assertRegex(run(C_TASKS, f"127.0.0.1:{PORT}").stdout,
+                         rb"^2\ntoken [1-9]\d*\nonce\norder/2024-1\n0 changes before w1\.\S+\n$")
         cluster.tool("get", "{cart7}bought", code=1)
         printed = run(*PYTHON, "-c", program_of("python")).stdout
         self.assertEqual(printed.decode().splitlines(), [
@@ -50,6 +54,8 @@ class ExamplesTest(unittest.TestCase):
                      command_of("clients.md", "lock "))
         self.assertRegex(locked.stdout, rb"^token [1-9]\d*\n$")
         self.check_complete_programs(cluster)
+        with self.subTest("Java"):
+            self.check_java()
 
     def start_tls_cluster(self):
         data = self.work / "secure/data"
@@ -61,6 +67,21 @@ class ExamplesTest(unittest.TestCase):
         shutil.copytree("data/tls", "application")
         shutil.copy("data/tls/read-write.token", "application/token")
         os.environ.update(WHALE_TLS_CLUSTER=secure.address)
+
+    def check_java(self):
+        if not shutil.which("javac"):
+            self.skipTest("needs a JDK: deploy/install_packages.sh --tests")
+
+        def printed(source, *arguments):
+            return run("java", *SHORT_RUN, "-cp", jar_of(WHALE), source, *arguments).stdout
+
+        (self.work / "Hello.java").write_text(program_of("java"))
+        self.assertEqual(printed(self.work / "Hello.java"), b"hello\n")
+        examples = ROOT / "client/example"
+        self.assertEqual(printed(examples / "Tls.java", os.environ["WHALE_TLS_CLUSTER"]),
+                         b"written\n")
+        self.assertRegex(printed(examples / "Locking.java", f"127.0.0.1:{PORT}"),
+                         rb"^page 1 with token ([1-9]\d*)\npage 2 with token \1\n$")
 
     def check_complete_programs(self, cluster):
         def command(name):

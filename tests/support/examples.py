@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Joins the examples of the pages about clients into one program per language.
+"""Joins the examples of docs/clients.md into one program per language.
 
-  examples.py cpp|c|python FILE
+  examples.py cpp|c|java|python FILE
 
 The program connects to $WHALE_CLUSTER, and with TLS to $WHALE_TLS_CLUSTER.
 """
@@ -10,10 +10,7 @@ import sys
 from pathlib import Path
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
-# tests/CMakeLists.txt names the same pages as dependencies.
-CLIENT_PAGES = "clients.md", "c.md", "reference/client_limits.md"
 ADDRESSES = {'"127.0.0.1:7400"': "WHALE_CLUSTER", '"host1:7400"': "WHALE_TLS_CLUSTER"}
-C_FUNCTION = re.compile(r"^static .*?^}\n", re.M | re.S)
 
 
 def blocks_of(page: str, language: str) -> list[str]:
@@ -42,15 +39,17 @@ def with_addresses(text: str, getenv: str) -> str:
 
 
 def program_of(language: str) -> str:
-    first, *others = (block for page in CLIENT_PAGES for block in blocks_of(page, language))
+    first, *others = blocks_of("clients.md", language)
     rest = "".join(others)
     if language == "python":
         return "import os\n" + with_addresses(first + rest, "os.getenv")
+    if language != "cpp" and others:
+        raise ValueError(f"further examples in {language} belong in client/example/")
+    if language == "java":
+        return with_addresses(first, "System.getenv")
     # The later examples continue main(), and name their headers in comments.
     headers = ["<stdlib.h>", *re.findall(r"// (<\S+>)", rest)]
-    first = first.replace("int main", "".join(C_FUNCTION.findall(rest)) + "int main")
-    rest = C_FUNCTION.sub("", rest)
-    end = first.rindex("}" if language == "cpp" else "  whale_close(client);")
+    end = first.rindex("}")
     text = "".join(f"#include {name}\n" for name in headers) + first[:end] + rest + first[end:]
     return with_addresses(text, "getenv")
 
