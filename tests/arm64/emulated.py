@@ -65,7 +65,7 @@ class EmulatedTest(TestCase):
         self.assertGreater(json.loads(output)["writes"], 20)
         for gateway in gateways:
             self.assertEqual([key for key in VALUES if gateway.get(key) != VALUES[key]], [])
-        # As docs/reference/packages.md says.
+        # As docs/limits.md says.
         for gateway, stored in zip(gateways, (b"128.10000000000000001", b"128.1")):
             gateway.set("number", 128)
             gateway.incrbyfloat("number", 0.1)

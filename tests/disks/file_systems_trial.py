@@ -229,7 +229,7 @@ class MirrorTrial(unittest.TestCase):
         return bool(re.search(rb"may be stopped now.*\b1\b", self.cluster.tool("status").stdout))
 
     def convert(self, *servers):
-        """The steps of docs/configuration.md."""
+        """The steps that `whale doctor` prints for a pool without checksums."""
         cluster = self.cluster
         cluster.tool("status", "--wait-all")
         self.assertTrue(self.may_stop())

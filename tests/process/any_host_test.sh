@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The commands of docs/one_machine.md for a cluster that survives the loss of any host, word for
+# The commands of docs/configuration.md for a cluster that survives the loss of any host, word for
 # word: etcd, a coordinator and a server on each of three hosts. Each host in turn
 # is cut off without a word, the one with the leading coordinator too. Clients on a
 # fourth host write meanwhile. Without WHALE_FULL_TESTS=1, only host 1 is cut off.
@@ -15,7 +15,7 @@ export WHALE_DOMAIN=shm  # the disk does not matter here
 
 # shellcheck disable=SC2016
 mapfile -t commands < <(sed -n 's/^    host\$n\$ //p' "$readme")
-[[ ${#commands[@]} -eq 3 ]] || fail "docs/one_machine.md has other commands"
+[[ ${#commands[@]} -eq 3 ]] || fail "docs/configuration.md has other commands"
 run_step() { WHALE_MACHINE=host$1 start_line "$1" "${2//\$n/$1}"; } # HOST COMMAND
 status_says() { client status | grep "$1"; }
 for host in 1 2 3; do
@@ -44,7 +44,7 @@ client status --check-host-loss
 [[ $? -eq 1 ]] || fail "the check passes without a member of etcd"
 old=$(on 1 etcdctl member list | grep host3 | cut -d, -f1)
 mapfile -t steps < <(sed -n "s/ID_OF_HOST3/$old/;s/^ *host1[$] etcdctl member //p" "$readme")
-[[ ${#steps[@]} -eq 3 ]] || fail "docs/one_machine.md has other commands"
+[[ ${#steps[@]} -eq 3 ]] || fail "docs/configuration.md has other commands"
 for step in "${steps[@]}"; do
   # shellcheck disable=SC2086
   until_ok "etcdctl member $step" on 1 etcdctl member $step

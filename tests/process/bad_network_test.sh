@@ -20,7 +20,7 @@ export WHALE_DOMAIN=shm  # the disk does not matter here
 
 # shellcheck disable=SC2016
 mapfile -t commands < <(sed -n 's/^    host\$n\$ //p' "$readme")
-[[ ${#commands[@]} -eq 3 ]] || fail "docs/one_machine.md has other commands"
+[[ ${#commands[@]} -eq 3 ]] || fail "docs/configuration.md has other commands"
 for command in "${commands[@]}"; do
   for host in 1 2 3; do start_line "$host" "${command//\$n/$host}"; done
 done

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The commands of docs/one_machine.md for several machines, word for word: three servers on
+# The commands of docs/configuration.md for several machines, word for word: three servers on
 # three hosts over TCP, the coordinator on the first, clients on a fourth. One
 # host is cut off without a word and plugged in again. Then a server with another
 # fabric is refused.
@@ -14,7 +14,7 @@ source "$(dirname "$0")/hosts_lib.sh"
 
 mapfile -t commands < <(sed -n \
   '/^## Try it without TLS/,/^## /s/^    host\([0-9]\)\$ /\1 /p' "$readme")
-[[ ${#commands[@]} -eq 5 ]] || fail "docs/one_machine.md has other commands"
+[[ ${#commands[@]} -eq 5 ]] || fail "docs/configuration.md has other commands"
 for command in "${commands[@]:0:4}"; do
   start_line "${command%% *}" "${command#* }"
 done

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# "From one host to three" of docs/one_machine.md, word for word. Then each host in turn is cut
+# "From one host to three" of docs/configuration.md, word for word. Then each host in turn is cut
 # off. Without WHALE_FULL_TESTS=1, only host 1 is, which had the only copy and the store.
 # Needs root, to make network namespaces, and etcd; exits with 77 otherwise.
 #

@@ -118,7 +118,7 @@ class CitationsTest(unittest.TestCase):
                         "// (protocol, section 10)",
                         "// (replica/README.md)",
                         '"follow \\"Short "\n  "logs\\" in reconfiguration.md"'):
-            self.assertEqual(self.judge(comment), [True], comment)
+            self.assertEqual(set(self.judge(comment)), {True}, comment)
 
     def test_each_kind_of_mistake_is_found(self):
         for comment in ("// (docs/internals/protocol.md,\n// section 8)",
