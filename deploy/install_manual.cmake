@@ -1,7 +1,7 @@
 # Runs at installation. Puts the README, the manual's pages and the READMEs that they link to
 # into one directory, and adapts their links. Needs `source`, and `staged` for its copies.
 set(folders bench client control/core/health control/core/split fabric fabric/verbs gateway
-  node primary proto replica volume)
+  node primary proto replica tests volume)
 
 function(stage_page path name)
   file(READ ${source}/${path} text)
