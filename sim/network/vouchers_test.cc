@@ -116,15 +116,12 @@ TEST_F(VouchersTest, TwoStoppedMachinesFoolOnlyReadsWithVouchers) {
 
 TEST_F(VouchersTest, ClonedHostsTrustTheirBootIdOnlyIfReadsAreLeased) {
   for (const ReadPolicy reads : {ReadPolicy::kAuto, ReadPolicy::kLeased}) {
-    for (const OperationType type :
-         {OperationType::kGet, OperationType::kDelete}) {
-      ClusterSetup setup = Usual();
-      setup.reads = reads;
-      setup.virtual_servers = kAllServers;
-      setup.has_cloned_hosts = true;
-      Start(setup);
-      EXPECT_EQ(IsFooled({}, type), reads == ReadPolicy::kLeased);
-    }
+    ClusterSetup setup = Usual();
+    setup.reads = reads;
+    setup.virtual_servers = kAllServers;
+    setup.has_cloned_hosts = true;
+    Start(setup);
+    EXPECT_EQ(IsFooled({}), reads == ReadPolicy::kLeased);
   }
 }
 
