@@ -34,6 +34,7 @@ TEST_F(FreshBitsTest, StampIsDrawnAfterTheWriteBeganAndStaysForItsRetry) {
 TEST_F(FreshBitsTest, LastVersionGetsNoStamps) {
   proto::ClusterMap map = MakeMap(1, 1);
   map.set_cluster_version(kVersion22 - 1);
+  fabric_.server(1).hello.version = kVersion22 - 1;
   core_->OnMap(map);
   GiveTicket();
   Put("key", "value");
