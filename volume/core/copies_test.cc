@@ -149,9 +149,9 @@ TEST(VolumeCopies, NoAcknowledgedTransactionIsLost) {
     }
     for (const auto& copy : copies) {
       if (copy->status().ok()) continue;
-      EXPECT_TRUE(absl::StrContains(copy->status().message(), "a copy of this"))
-          << copy->status();
-      ++ended;
+      // A copy that has not raised the generation yet takes the volume over.
+      EXPECT_TRUE(absl::IsAborted(copy->status())) << copy->status();
+      if (absl::StrContains(copy->status().message(), "a copy of")) ++ended;
     }
     std::string expected(kBytes, '\0');
     for (const auto& [number, change] : acknowledged) {
