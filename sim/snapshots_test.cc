@@ -35,10 +35,11 @@ std::string Names(const std::vector<std::string>& keys) {
 
 class SnapshotsTest : public ClusterTest {
  protected:
-  SnapshotsTest() {
+  explicit SnapshotsTest(int64_t key_life_ns = ClusterSetup().key_life_ns) {
     ClusterSetup setup{
         .shards = 1, .segment_bytes = 32 << 10, .segment_slots = 12};
     setup.network.min_delay_ns = setup.network.max_delay_ns = 10 * kMicrosecond;
+    setup.key_life_ns = key_life_ns;
     Form(1, setup);
     EXPECT_TRUE(Put("first", "v").ok());
   }
@@ -130,14 +131,21 @@ TEST_F(SnapshotsTest, LaterPagesKeepTheMomentBesideWritersAndTheCleaner) {
               ElementsAre("new", "absent", "new"));
 }
 
-TEST_F(SnapshotsTest, ItEndsWithItsEpochOrItsClientsSilence) {
+// An idle client loses its connection when its ticket ends.
+class IdleSnapshotsTest : public SnapshotsTest {
+ protected:
+  IdleSnapshotsTest() : SnapshotsTest(/*key_life_ns=*/600 * kSecond) {}
+};
+
+TEST_F(IdleSnapshotsTest, ItEndsWithItsEpochOrItsClientsSilence) {
   PutAll({"a", "b"}, long_value_);
   const std::string names = Names({"a", "b"});
-  EXPECT_TRUE(absl::IsAborted(
-      Snapshot({.names = names}, [this] { RestartAll(); }).status()));
+  EXPECT_EQ(Snapshot({.names = names}, [this] { Run(5 * kSecond); }).status(),
+            absl::OkStatus());
   EXPECT_TRUE(absl::IsAborted(
       Snapshot({.names = names}, [this] { Run(11 * kSecond); }).status()));
-  EXPECT_TRUE(Snapshot({.names = names}, [this] { Run(5 * kSecond); }).ok());
+  EXPECT_TRUE(absl::IsAborted(
+      Snapshot({.names = names}, [this] { RestartAll(); }).status()));
 }
 
 TEST_F(SnapshotsTest, KeysThatHaveExpiredByTheClockAreAbsent) {
