@@ -189,8 +189,10 @@ TEST_F(TransactionsTest, CommandsAcrossGroupsAreCountedAndMayBeRefused) {
 
 TEST_F(TransactionsTest, KeyThatIsNamedTwiceIsReadOnce) {
   Say("set k v");
-  EXPECT_EQ(Say("mget k k"), "*2\r\n$1\r\nv\r\n$1\r\nv\r\n");
+  EXPECT_EQ(Exec({"get k", "get k"}), "*2\r\n$1\r\nv\r\n$1\r\nv\r\n");
   EXPECT_EQ(store_.gets, 1);
+  EXPECT_EQ(Say("mget k k"), "*2\r\n$1\r\nv\r\n$1\r\nv\r\n");
+  EXPECT_EQ(store_.snapshots, 1);
 }
 
 }  // namespace

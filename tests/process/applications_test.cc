@@ -71,6 +71,14 @@ void CheckTransact(AnyClient* client) {
   };
   EXPECT_TRUE(absl::IsInternal(Transact(client, fail).status()));
   EXPECT_EQ(client->Get("count").value().value, "22");
+  runs = 0;
+  const auto only_read = [&](Transaction& transaction) {
+    ++runs;
+    transaction.Get("count").IgnoreError();
+    return client->Increment("count").status();
+  };
+  EXPECT_EQ(Transact(client, only_read).status(), absl::OkStatus());
+  EXPECT_EQ(runs, 5);
 }
 
 template <typename AnyClient>
