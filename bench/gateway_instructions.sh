@@ -31,7 +31,8 @@ value=$(printf '%0100d' 0)
 start_dev --redis-port "$native_port" --lease 5s
 start gateway valgrind -q --tool=callgrind --instr-atstart=no --separate-threads=yes \
   --vgdb-prefix="$work/vgdb" --callgrind-out-file="$work/profile" \
-  "$whale" redis --cluster "127.0.0.1:$port" --port "$counted_port" --timeout 60s
+  "$whale" redis --cluster "127.0.0.1:$port" --port "$counted_port" --timeout 60s \
+  --slowlog-threshold 60s # under callgrind, a busy machine would make many commands slow
 gateway=${pids[gateway]}
 before_cleanup() { stop -KILL gateway 2>/dev/null; }
 
