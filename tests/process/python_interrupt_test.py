@@ -89,7 +89,7 @@ class InterruptTest(TestCase):
     def setUp(self) -> None:
         self.cluster = self.new_cluster()
         self.cluster.use_tcp()
-        self.cluster.lease = "1h"
+        self.cluster.lease = "60s"
         self.cluster.start()
         self.cluster.wait_until_served_by(*SERVERS)
         self.addCleanup(signal.signal, signal.SIGALRM,
@@ -159,11 +159,14 @@ class InterruptTest(TestCase):
 
     def test_interrupted_write_does_not_follow_later_calls(self) -> None:
         volume = whale.Volume.open("v", self.cluster.address, size=1 << 26, timeout=HOUR)
+
+        def write_until_full() -> None:
+            while True:
+                volume.write(0, "old")
+                volume.commit()
+
         with self.stalled():
-            volume.write(0, bytes(33 << 20))
-            volume.commit()
-            self.interrupt(volume.write, 0, "old", after=1)  # it has got a thread by then
-        volume.commit()
+            self.interrupt(write_until_full, after=2)  # the last write has a thread by then
         volume.write(0, "new")
         volume.wait(volume.commit())
         self.assertEqual(volume.read(0, 3), b"new")
