@@ -328,10 +328,11 @@ TEST_F(CommandsTest, KeyWithATtlBeyondTheLimitStays) {
         "expire k 2147483647", "expire k 2147483647 gt",
         "pexpire k 946080000000 xx", "expireat k 253402300799",
         "pexpireat k 9223372036854775807",
-        "eval \"return redis.call('expire', KEYS[1], 2^31)\" 1 k",
+        "eval \"return redis.call('expire', KEYS[1], 2147483647)\" 1 k",
         "multi\r\nexpire k 2147483647\r\nappend k ''\r\nexec"}) {
     Say("set k v ex 100");
-    Say(line);
+    Send(absl::StrCat(line, "\r\n"));
+    Receive();
     EXPECT_EQ(Say("ttl k"), ":-1\r\n") << line;
   }
   // As in Redis, every TTL is less than none.

@@ -73,11 +73,11 @@ class CallThread:
                 with contextlib.suppress(Empty):
                     ended.get(timeout=_SLICE_SECONDS)
                     break
+            return future
         except BaseException:
             future.cancel()
             del future  # or the traceback would keep a new client or volume open
             raise
-        return future
 
     def __del__(self) -> None:
         self._calls.put(None)

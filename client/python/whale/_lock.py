@@ -1,6 +1,5 @@
 """Locks, on those of the C library."""
 import contextlib
-import functools
 import sys
 import warnings
 import weakref
@@ -166,7 +165,8 @@ class Lock(LockHandle):
         wait_ms = self._acquire_ms(timeout)
         with self._attempt() as is_current:
             if self._releasing is not None:
-                green.aside(functools.partial(self._releasing.wait_for, lambda: None))
+                wait_for = self._releasing.wait_for
+                green.aside(lambda: wait_for(lambda: None))
                 self._releasing = None
             try:
                 self._ask("acquire", wait_ms)
