@@ -6,6 +6,7 @@ Clients that send or read slowly do not make the others wait.
 """
 import contextlib
 import functools
+import itertools
 import select
 import socket
 import sys
@@ -131,14 +132,26 @@ class MemoryTest(TestCase):
             reader.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 256)
             reader.connect(("127.0.0.1", GATEWAY))
             reader.sendall(b"GET key\r\n" * 3)
+        turns = itertools.cycle(readers)
 
-        def read():  # too little for a whole reply within the deadline
-            for reader in select.select(readers, [], [], 0)[0]:
-                with contextlib.suppress(OSError):
-                    received.extend(reader.recv(600))
+        def read():  # in turn, so that the gateway always sees one that takes its replies
+            reader = next(turns)
+            with contextlib.suppress(OSError):
+                for _ in range(30):
+                    if not select.select([reader], [], [], 0.005)[0]:
+                        break
+                    received.extend(reader.recv(1000))
         self.keep_doing(read)
         wait_for("their backlogs", lambda: len(received) > 1_000_000)
         self.expect_prompt_service()
+
+        def gets_long_reply():
+            # It exceeds the limit and has the most unread replies, but the slow readers give way.
+            client = self.connect()
+            with client[0], client[1], contextlib.suppress(ConnectionError):
+                return len(self.ask(client, b"MGET" + b" key" * 12 + b"\r\n", 25)) > 48 << 20
+            return False
+        wait_for("a long reply", gets_long_reply)
 
     def test_writers_of_more_than_the_buffer_take_turns(self):
         self.start("4MiB")
