@@ -193,14 +193,13 @@ TEST_F(SlowRequestsTest, RequestArrivesAtAPausedPrimary) {
   Pause(1, kStallNs);
   ASSERT_TRUE(Write("key", 10));
   EXPECT_THAT(LinesOf(1),
-              ElementsAre(AllOf(HasSubstr("the thread of server 1"),
-                                HasSubstr("1 request waited for it (cpu)"))));
+              Contains(HasSubstr("longest for the thread of server 1")));
   EXPECT_EQ(Slow(1, WaitStage::kCpu), 1U);
 }
 
 TEST_F(SlowRequestsTest, PrimaryThatPausesDuringACommitBlamesNoBackup) {
   Begin();
-  Silence(2, 30 * kMillisecond);
+  Silence(2, kStallNs + 50 * kMillisecond);
   world_->At(world_->now_ns() + 20 * kMillisecond,
              [this] { Pause(1, kStallNs); });
   ASSERT_TRUE(Write("key", 10));

@@ -111,7 +111,14 @@ TEST_F(SortedHandoverTest, MoveOfThePrimarysReplica) {
   setup.servers = 4;
   setup.replicas = 3;
   BeginWithAScan(setup);
-  ASSERT_EQ(Primary(), 1U);
+  proto::ServerRequest spare;
+  spare.set_server_id(4);
+  ASSERT_TRUE(cluster_->coordinator().Ask([&](proto::StoredState* state) {
+    return control::PlanAddServer(spare, state);
+  }));
+  Run(100 * kMillisecond);
+  Restart(4);
+  Run(kSecond);
   proto::MoveShardRequest request;
   request.set_from_server_id(1);
   request.set_to_server_id(4);

@@ -181,6 +181,20 @@ class TopTest(TestCase):
         self.assertNotIn("stuck", self.cluster.log(primary))
         self.next_frame("its end", lambda frame: not frame["missing"] and not frame["slowest"])
 
+        # A paused primary cannot see a request arrive, and counts it after the pause.
+        def behind_thread() -> float:
+            return self.cluster.samples(primary, r'whale_slow_requests_total\{wait="cpu"\}')[0]
+
+        before = behind_thread()
+        self.cluster.pause(primary)
+        client.sendall(b"set late 1\r\n")
+        for _ in range(5):  # longer than any sleep that the server has planned
+            self.next_frame("the silent primary", lambda frame: any(
+                row["server"] == primary for row in frame["missing"]))
+        self.cluster.resume(primary)
+        wait_for("the count of the pause", lambda: behind_thread() > before)
+        wait_for("its line", lambda: f"the thread of server {primary}" in self.cluster.log(primary))
+
     def test_status_names_a_skewed_shard_but_no_key(self):
         self.start_alone("--key-tags", shards=2)
         lines = "".join(f"{{hotspot}}{i}\t{'v' * 100_000}\n" for i in range(100))
