@@ -19,7 +19,7 @@ size_t JoinScans(std::span<ListKeys* const> scans,
     WHALE_DCHECK(scan->key == first.key && scan->scan_limit > 0);
     const Replica& replica = *replicas[scan->from.shard];
     if (replica.state().sorted_keys() == nullptr) return 0;
-    const HashRange& range = replica.keys().served();
+    const HashRange& range = replica.state().keys.served();
     part += static_cast<double>(range.last - range.first) * 0x1p-64;
   }
   const uint64_t wanted =
