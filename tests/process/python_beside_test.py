@@ -89,7 +89,7 @@ class BesideTest(TestCase):
         return self.python(f"os.rename('{new}', '{installed}')" + CONNECT)
 
     def test_running_program_survives_an_upgrade(self):
-        for library, module in ("0.21.0", "0.22.0"), ("1.9.0", "1.10.0"):
+        for library, module in ("0.22.0", "0.23.0"), ("1.9.0", "1.10.0"):
             self.assertEqual(self.connect_after_change(library, module), "works\n")
 
     def test_module_refuses_a_library_whose_tables_it_may_not_have(self):
