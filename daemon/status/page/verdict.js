@@ -68,8 +68,8 @@ function plannedPause(status, {shards}) {
     title: `${capitalized(named('shard', shards))} ${
         shards.length === 1 ? 'pauses' : 'pause'} as planned`,
     text: 'Clients wait, and continue by themselves.',
-    cure: 'Nothing to do.',
     ...status.split && splitting(status),
+    cure: 'Nothing to do.',
     warnings: status.warnings.filter((warning) => !reasons.some((why) => warning.endsWith(why))),
   };
 }
@@ -128,7 +128,7 @@ function away(status, {servers: gone}) {
   return {
     title: areAway(gone),
     text: copiesLeft(status) + evidenceAgainst(status, gone[0]),
-    cure: 'Start its process, unless that restarts by itself. If its machine is ' +
+    cure: `Start ${named('server', gone)}, unless that happens by itself. If a machine is ` +
         'lost, follow "Replace a lost host" in recovery.md, which keeps the id.',
   };
 }
@@ -301,7 +301,7 @@ export function explain(status) {
     ...words(status, status.verdict),
   };
   // The word "unavailable" or "degraded" would make a step of normal work sound like a failure.
-  return {...view, line: view.level === 'wait' ? summary : `${level}: ${summary}`};
+  return {...view, line: ['wait', 'note'].includes(view.level) ? summary : `${level}: ${summary}`};
 }
 
 const SERVERS_UNKNOWN = 'This page cannot know whether the servers run. If they do, connected ' +
