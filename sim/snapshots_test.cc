@@ -54,7 +54,7 @@ class SnapshotsTest : public ClusterTest {
   // Calls `between` before it asks for the second page.
   absl::StatusOr<std::string> Snapshot(
       const client::SnapshotRequest& request,
-      std::function<void()> between = [] {}) {
+      const std::function<void()>& between = [] {}) {
     std::optional<std::pair<client::SnapshotRequest, client::Done>> next;
     absl::StatusOr<std::string> bytes = "";
     client::ReadSnapshot(
