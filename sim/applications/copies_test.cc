@@ -87,7 +87,8 @@ TEST_F(CopiesTest, RetriesAfterAFailoverFindOnlyTheirOwnOutcomes) {
     Begin(3 + crash_us);
     TakeSnapshot(3);
     // Each copy has a connection before its write, so that all three are sent.
-    for (const auto& copy : copies_) copy->Submit({.key = "n"}, [](auto) {});
+    for (const auto& copy : copies_)
+      copy->Submit({.key = "n"}, [](const auto&) {});
     Run(10 * kMillisecond);
     for (const auto& copy : copies_) Increment(*copy);
     Run(crash_us * kMicrosecond);
@@ -106,7 +107,7 @@ TEST_F(CopiesTest, HundredReconnectionsCostNoWrite) {
   Begin(4);
   for (int i = 0; i < 100; ++i) {
     TakeSnapshot(1);
-    copies_.back()->Submit({.key = "n"}, [](auto) {});
+    copies_.back()->Submit({.key = "n"}, [](const auto&) {});
     Run(i * 5 * kMicrosecond);
     Increment(*client_);
     Await();
