@@ -9,6 +9,7 @@
 
 #include "client/testing/core_fixture.h"
 #include "client/testing/scan_pages.h"
+#include "common/units.h"
 
 namespace whale::client::scans_test {
 namespace {
