@@ -18,6 +18,7 @@ using ::testing::HasSubstr;
 
 constexpr int64_t kLeaseNs = 300 * kMillisecond;
 constexpr int64_t kForEverNs = 3600 * kSecond;
+constexpr uint32_t kSlots = 48;
 
 class SlowDiskTest : public ClusterTest {
  protected:
@@ -25,7 +26,7 @@ class SlowDiskTest : public ClusterTest {
                      bool fast_failover = true) {
     Form(1, {.shards = 1,
              .segment_bytes = 32 << 10,
-             .segment_slots = 48,
+             .segment_slots = kSlots,
              .survives = pmem::Survives::kPower,
              .disk_write_ns = 100 * kMicrosecond,
              .disk_interval_ns = interval_ns,
@@ -143,9 +144,15 @@ TEST_F(SlowDiskTest, LearnerCopiesAtItsDisksPaceAndCatchesUp) {
   Run(kSecond);
   ASSERT_THAT(Shard().members(), ElementsAre(1, 2));
   cluster_->StartServer(2);
-  DiskOf(3).set_delay_ns(30 * kMillisecond);
+  constexpr int64_t kDelayNs = 30 * kMillisecond;
+  DiskOf(3).set_delay_ns(kDelayNs);
   size_t max_groups = 0;
-  const int64_t end_ns = world_->now_ns() + 15 * kSecond;
+  // If the learner loses its history and restarts once more, the writers are a
+  // whole pool ahead by then. They get half of its progress, so it copies two
+  // pools. At worst it copies one segment each time that its disk has worked
+  // off a queue of 13 groups.
+  constexpr int64_t kSegmentNs = 13 * kDelayNs;
+  const int64_t end_ns = world_->now_ns() + kSegmentNs * 2 * kSlots;
   while (Shard().members_size() < 3 && world_->now_ns() < end_ns) {
     Run(10 * kMillisecond);
     max_groups = std::max(max_groups, DiskOf(3).waiting_groups());
