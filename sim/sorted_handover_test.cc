@@ -48,6 +48,13 @@ class SortedHandoverTest : public NetworkTest {
       return control::PlanStartMaintenance(request, state);
     }));
   }
+  void FixChain(const std::vector<uint32_t>& servers) {
+    proto::SetChainRequest request;
+    for (const uint32_t server : servers) request.add_servers(server);
+    ASSERT_TRUE(cluster_->coordinator().Ask([&](proto::StoredState* state) {
+      return control::PlanChain(request, state);
+    }));
+  }
   // The backups report this instead of the true state of their copies.
   void LetBackupsReport(proto::SortedKeys state) {
     cluster_->set_report_filter([state](proto::ServerReport* report) {
@@ -82,11 +89,7 @@ TEST_F(SortedHandoverTest, Maintenance) {
 
 TEST_F(SortedHandoverTest, SetChain) {
   BeginWithAScan();
-  proto::SetChainRequest request;
-  for (const uint32_t server : {3, 1, 2}) request.add_servers(server);
-  ASSERT_TRUE(cluster_->coordinator().Ask([&](proto::StoredState* state) {
-    return control::PlanChain(request, state);
-  }));
+  FixChain({3, 1, 2});
   ExpectThatOnlyTheNewPrimaryHasSorted();
   EXPECT_EQ(Primary(), 3U);
 }
@@ -156,6 +159,55 @@ TEST_F(SortedHandoverTest, StopEndsInTimeDespiteALongSort) {
   EXPECT_GT(AwaitHandover(), 2 * kSecond);
   Await(10 * kSecond, [this] { return !ServerOf(1).running(); });
   EXPECT_EQ(ServerOf(1).stop_state(), node::HandOver::State::kDone);
+}
+
+TEST_F(SortedHandoverTest, StopEndsInTimeDespiteANewLeader) {
+  BeginWithAScan();
+  LetBackupsReport(proto::SORTED_KEYS_BUILDING);
+  cluster_->StopServer(0, [] {});
+  Run(2200 * kMillisecond);
+  ASSERT_EQ(Primary(), 1U);
+  ReplaceLeader();
+  Await(10 * kSecond, [this] { return !ServerOf(1).running(); });
+  EXPECT_EQ(ServerOf(1).stop_state(), node::HandOver::State::kDone);
+}
+
+TEST_F(SortedHandoverTest, SuccessorThatEntersMaintenanceDoesNotLead) {
+  BeginWithAScan();
+  LetBackupsReport(proto::SORTED_KEYS_BUILDING);
+  StartMaintenance(1);
+  Run(kSecond);
+  StartMaintenance(2);
+  Run(kSecond);
+  LetBackupsReport(proto::SORTED_KEYS_READY);
+  AwaitHandover();
+  EXPECT_EQ(Primary(), 3U);
+  EXPECT_EQ(Changes(), 1U);
+}
+
+TEST_F(SortedHandoverTest, ChainThatIsWithdrawnDuringTheSortChangesNothing) {
+  const std::vector<std::vector<uint32_t>> later_chains = {{1, 2, 3}, {}};
+  for (const std::vector<uint32_t>& later : later_chains) {
+    BeginWithAScan();
+    LetBackupsReport(proto::SORTED_KEYS_BUILDING);
+    FixChain({3, 1, 2});
+    Run(kSecond);
+    FixChain(later);
+    Run(kSecond);
+    LetBackupsReport(proto::SORTED_KEYS_READY);
+    EXPECT_EQ(Changes(), 0U);
+  }
+}
+
+TEST_F(SortedHandoverTest, HeadOfAChainThatEntersMaintenanceDoesNotLead) {
+  BeginWithAScan();
+  LetBackupsReport(proto::SORTED_KEYS_BUILDING);
+  FixChain({3, 1, 2});
+  Run(kSecond);
+  StartMaintenance(3);
+  Run(kSecond);
+  LetBackupsReport(proto::SORTED_KEYS_READY);
+  EXPECT_EQ(Changes(), 0U);
 }
 
 TEST_F(SortedHandoverTest, NobodyWaitsForASuccessorThatCannotSort) {

@@ -63,10 +63,12 @@ bool AwaitsSortedKeys(const ShardView& view) {
     return false;
   }
   return std::ranges::none_of(view.stored().members(), [&](uint32_t member) {
-    return IsStopping(view.cluster, member) &&
-           view.now_ns() -
-                   view.cluster.registry.Find(member)->stopping_since_ns >=
-               kMaxSortBeforeStopNs;
+    if (!IsStopping(view.cluster, member)) return false;
+    const ServerState& server = *view.cluster.registry.Find(member);
+    // If its stop began while this leader did not hear it, nobody here knows
+    // how much of its time is left.
+    return server.stopping_since_ns <= server.returned_ns ||
+           view.now_ns() - server.stopping_since_ns >= kMaxSortBeforeStopNs;
   });
 }
 
