@@ -111,8 +111,12 @@ bool IsPausedAsPlanned(const ShardView& view) {
                            [&](uint32_t id) { return IsFit(view, id); })) {
     return false;
   }
-  // The child of a split has not taken over its keys yet.
-  if (view.serves()) return true;
+  // The child of a split has not taken over its keys yet. Its copy says that it
+  // waits only if space or values are missing.
+  if (view.serves()) {
+    const proto::ShardReport* primary = view.ReportOf(view.stored().members(0));
+    return primary != nullptr && primary->split_copy().waits_for().empty();
+  }
   // A member may report, and still never do its part.
   const auto is_timely = [&](const ChangeProgress& progress) {
     return !TookTooLong(view, progress.counted_until_ns);

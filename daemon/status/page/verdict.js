@@ -64,12 +64,13 @@ function copiesLeft({shards}) {
 
 function plannedPause(status, {shards}) {
   const reasons = shards.map((shard) => status.shards[shard].why_not);
+  const split = status.split && splitting(status);
   return {
     title: `${capitalized(named('shard', shards))} ${
         shards.length === 1 ? 'pauses' : 'pause'} as planned`,
     text: 'Clients wait, and continue by themselves.',
-    ...status.split && splitting(status),
-    cure: 'Nothing to do.',
+    ...split,
+    cure: split?.cure || 'Nothing to do.',
     warnings: status.warnings.filter((warning) => !reasons.some((why) => warning.endsWith(why))),
   };
 }
@@ -82,6 +83,10 @@ function paused(status, {servers: gone, advice}) {
   const title = gone.length > 0 ? `${areAway(gone)}, ${pause}` : capitalized(pause);
   if (advice) {
     return {title, text: 'Requests fail until you act.', cure: advice};
+  }
+  if (gone.length === 0 && status.split?.waits_for &&
+      shards.every((s) => s.shard === status.split.child)) {
+    return {...splitting(status), title};
   }
   const lease = roughly(Math.max(...shards.map((s) => s.policy.lease_us)) / 1e6);
   return {
