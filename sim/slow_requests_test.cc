@@ -188,6 +188,15 @@ TEST_F(SlowRequestsTest, ReplicatedWriteWaitsForAPausedTail) {
   EXPECT_THAT(LinesOf(1), ElementsAre(HasSubstr("at server 3 (replicas)")));
 }
 
+TEST_F(SlowRequestsTest, WaitReplicatedWaitsForAPausedTail) {
+  Begin();
+  Pause(3, kStallNs);
+  ASSERT_TRUE(Write("key", 16'000));
+  ASSERT_THAT(LinesOf(1), IsEmpty());
+  ASSERT_TRUE(Call({.type = OperationType::kWaitReplicated}).status.ok());
+  EXPECT_THAT(LinesOf(1), ElementsAre(HasSubstr("at server 3 (replicas)")));
+}
+
 TEST_F(SlowRequestsTest, RequestArrivesAtAPausedPrimary) {
   Begin();
   Pause(1, kStallNs);
