@@ -77,6 +77,27 @@ TEST_F(BackupReadsTest, ValueThatArrivesAnswersAllReadsThatWaitForIt) {
   EXPECT_EQ(CountAnswers(kClient), kGets);
 }
 
+// Clients take values with equal watermarks for a snapshot.
+TEST_F(BackupReadsTest, FetchedValueHasAWatermarkAtWhichItWasTheNewest) {
+  const auto complete_and_take_watermark = [this] {
+    CompleteRead();
+    wire::Reply reply{};
+    for (const TestFabric::Sent& sent : fabric_.sent) {
+      if (sent.connection == kClient)
+        std::memcpy(&reply, sent.message.data(), sizeof(reply));
+    }
+    return reply.lsn;
+  };
+  Announce("key", "old");
+  const Lsn before = state_.committed;
+  Get("key", 0);
+  Announce("key", "new");
+  EXPECT_EQ(complete_and_take_watermark(), before.value());
+  Get("key", 0);
+  Announce("other", "value");
+  EXPECT_EQ(complete_and_take_watermark(), state_.committed.value());
+}
+
 // The client takes its answer late. Meanwhile reads of the next epoch fetch
 // their values to the same place.
 TEST_F(BackupReadsTest, AnswerOnItsWayIsNotOverwrittenInTheNextEpoch) {
