@@ -37,11 +37,14 @@ bool ConflictHistory::TakeRetry(std::string_view key, int64_t now_ns,
   const auto loss = losses_.extract(HashKey(key));
   // A full history may have left out the loss, and a retry must not starve.
   if (!loss) return losses_.size() >= kMaxKeys;
-  if (now_ns - loss.mapped().lost_ns <= kMaxStarvingTryNs)
-    *streak = std::max(*streak, loss.mapped().streak);
   // Without a read, the program has the version from the conflict's reply.
   const int64_t began_ns = loss.mapped().read_ns.value_or(now_ns);
   const int64_t pause_ns = began_ns - loss.mapped().lost_ns;
+  // Transact pauses before each try, which does not make the try a slow one.
+  const int64_t try_ns =
+      now_ns - loss.mapped().read_ns.value_or(loss.mapped().lost_ns);
+  if (try_ns <= kMaxStarvingTryNs && pause_ns <= kShortRetryPauseNs)
+    *streak = std::max(*streak, loss.mapped().streak);
   return pause_ns <= kShortRetryPauseNs ||
          now_ns - began_ns > pause_ns / kEditsPerRetryPause;
 }

@@ -30,6 +30,22 @@ TEST(ConflictHistoryTest, OnlyAQuickTryAfterALongPauseIsANewOne) {
   EXPECT_FALSE(IsRetry(6000, 600));
 }
 
+int StreakAfter(int64_t pause_ms, int64_t try_ms) {
+  ConflictHistory history;
+  history.OnLost("k", 0, 2);
+  history.OnRead("k", pause_ms * kMs);
+  uint8_t streak = 0;
+  history.TakeRetry("k", (pause_ms + try_ms) * kMs, &streak);
+  return streak;
+}
+
+TEST(ConflictHistoryTest, ShortPauseBeforeAQuickTryKeepsTheStreak) {
+  EXPECT_EQ(StreakAfter(0, 64), 3);
+  EXPECT_EQ(StreakAfter(100, 64), 3);
+  EXPECT_EQ(StreakAfter(0, 65), 0);
+  EXPECT_EQ(StreakAfter(129, 10), 0);
+}
+
 TEST(ConflictHistoryTest, FullHistoryStarvesNobodyAndEmptiesItself) {
   ConflictHistory history;
   uint8_t streak = 0;

@@ -114,8 +114,9 @@ TEST_F(RetriesTest, ClusterHearsOfARetryOnlyFromTheConnectionThatHasLost) {
   EXPECT_TRUE(is_retry_after(0));
   EXPECT_EQ(store_.starving_tries, 1);
   EXPECT_TRUE(is_retry_after(100));
-  EXPECT_EQ(store_.starving_tries, 1);
+  EXPECT_EQ(store_.starving_tries, 2);
   EXPECT_FALSE(is_retry_after(800));
+  EXPECT_EQ(store_.starving_tries, 2);
   Connect(&database_);
   EXPECT_FALSE(is_retry_after(0));
 }
