@@ -16,6 +16,9 @@
 // just after it has asked. So let the protected resource refuse tokens below
 // the highest that it has seen.
 //
+// Take no memory snapshot of a process that holds a lock. Its copies would all
+// hold the lock, with the same token, until their next renewal.
+//
 // Renewal: a SharedClient renews its locks from a thread of its own. A Client
 // does so only while it is in Poll, Hold or another blocking call.
 //
