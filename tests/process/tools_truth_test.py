@@ -9,6 +9,7 @@ import json
 import os
 import random
 import shutil
+import subprocess
 import sys
 import unittest
 from pathlib import Path
@@ -74,6 +75,26 @@ class ToolsTest(TestCase):
         said = cache.tool("restore", "--overwrite", self.work / "backup",
                           "--allow-lower-versions", code=2).stderr
         self.assertIn(b"of the 500 keys are gone again", said)
+
+        cache.tool("delete", "--prefix", "k")
+        cache.tool("load", "-", stdin=b"".join(b"k%d\tnewer\n" % i for i in range(0, 500, 10)))
+        said = cache.tool("restore", "--prefix", "k", self.work / "backup",
+                          "--allow-lower-versions", code=2).stderr
+        self.assertIn(b"keys are gone again", said)
+        [saved] = (self.work / "backup").glob("unrestored-*.tsv")
+        self.assertIn(os.fsencode(saved), said)
+        self.assertRegex(saved.read_bytes()[:20], rb"^k\d*0\tvvv")
+
+    def test_a_clients_delete_is_no_eviction(self):
+        cache = self.cluster("--when-full", "evict")
+        with subprocess.Popen(cache.command_line("load", "-", "--format", "tsv"),
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as load:
+            load.stdin.write(b"deleted\tv\nkept\tv\n")
+            load.stdin.flush()
+            wait_for("the key", lambda: cache.tool("get", "deleted", code=None).returncode == 0)
+            cache.tool("delete", "deleted")
+            self.assertIn(b"loaded 2 records", load.communicate()[0])
+        self.assertEqual(load.returncode, 0)
 
     def test_commands_leave_the_keys_of_volumes_alone(self):
         cluster = self.cluster()

@@ -27,7 +27,7 @@ class ClusterTarget final : public RefillTarget {
         client_(std::move(client)),
         bulk_(client_.get(), flags.timeout),
         is_quiet_(is_quiet),
-        retention_(client_.get()) {}
+        retention_(flags, client_.get()) {}
 
   // declare-lost returns a moment before its shard serves.
   absl::StatusOr<ClusterFacts> Look() override {

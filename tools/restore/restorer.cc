@@ -49,8 +49,8 @@ absl::Status Restorer::RestoreKeys() {
   WHALE_RETURN_IF_ERROR(loader_.Drain());
   WHALE_RETURN_IF_ERROR(reading);
   WHALE_RETURN_IF_ERROR(CompareExisting());
-  WHALE_RETURN_IF_ERROR(loader_.CheckRetention());
-  return SaveDiffering();
+  WHALE_RETURN_IF_ERROR(SaveDiffering());
+  return loader_.CheckRetention();
 }
 
 absl::Status Restorer::WriteShards() {
