@@ -59,7 +59,7 @@ class DataCommandsTest(TestCase):
         self.import_volume("taken", b"2")
         self.tool("backup", self.backups)
         self.tool("backup", self.backups)
-        self.restore("--overwrite")
+        self.assertNotIn("have returned", self.restore("--overwrite")[1])
         self.tool("delete", "k/absent")
         self.load("k/lock\tnew\nk/typed\told\n")
         self.tool("volume", "delete", "taken")
@@ -73,6 +73,7 @@ class DataCommandsTest(TestCase):
         report, said = self.restore(code=2)
         self.assertEqual([report[name] for name in ("keys", "existing", "differing", "volumes")],
                          [1, 3, 2, 0])
+        self.assertIn("that clients have deleted since then have returned", said)
         self.assertEqual(self.keys(),
                          {"k/absent": "old", "k/equal": "old", "k/lock": "new", "k/typed": "old"})
         self.assertEqual(self.volume("taken"), b"3")

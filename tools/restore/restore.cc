@@ -54,21 +54,23 @@ absl::Status CheckIsEmpty(Client* client, const ClientOptions& options) {
   return absl::OkStatus();
 }
 
-// As CheckIsEmpty, unless the cluster has an unfinished restore of `source`.
-// The refusal says what to do, with the harmless ways first.
-absl::Status CheckIsEmptyOrUnfinished(const RestoreFlags& flags,
-                                      const BackupHistory& history,
-                                      const Manifest& source, Client* client) {
+// As CheckIsEmpty, but returns true if the cluster has an unfinished restore of
+// `source`. The refusal says what to do, with the harmless ways first.
+absl::StatusOr<bool> CheckIsEmptyOrUnfinished(const RestoreFlags& flags,
+                                              const BackupHistory& history,
+                                              const Manifest& source,
+                                              Client* client) {
   WHALE_ASSIGN_OR_RETURN(const ClientOptions options,
                          ClientOptionsOf(flags.cluster));
   const absl::Status refusal = CheckIsEmpty(client, options);
+  if (refusal.ok()) return false;
   if (!absl::IsFailedPrecondition(refusal)) return refusal;
   WHALE_ASSIGN_OR_RETURN(const ClusterFacts facts,
                          LookAtCluster(flags.cluster, client));
   const std::optional<RestoreReceipt>& last = facts.receipt;
   if (last && last->began_us != 0 && !last->is_finished && !last->overwrites &&
       last->source == BeginReceipt(source, facts, 0).source) {
-    return absl::OkStatus();
+    return true;
   }
   const auto plan = PlanRefill(history, flags.backup, facts);
   return absl::FailedPreconditionError(absl::StrCat(
@@ -209,8 +211,10 @@ absl::Status Restore(const RestoreFlags& flags) {
   }
   const Manifest& source = folder.backups().back();
   WHALE_ASSIGN_OR_RETURN(const auto client, ConnectTo(flags.cluster));
+  bool is_repeat = false;
   if (!flags.overwrite && !flags.prefix) {
-    WHALE_RETURN_IF_ERROR(
+    WHALE_ASSIGN_OR_RETURN(
+        is_repeat,
         CheckIsEmptyOrUnfinished(flags, history, source, client.get()));
   }
   WHALE_RETURN_IF_ERROR(
@@ -228,6 +232,14 @@ absl::Status Restore(const RestoreFlags& flags) {
     PrintNote(
         "whale: warning: keys with this prefix that were deleted on purpose "
         "since the backup have returned, too");
+  }
+  // An absent key may be one that the interrupted restore has already written.
+  if (is_repeat &&
+      (restorer.written_keys() != 0 || !restorer.report().volumes.empty())) {
+    PrintNote(
+        "whale: warning: this restore repeats an unfinished one, so keys and "
+        "volumes of the backup that clients have deleted since then have "
+        "returned");
   }
   if (status.ok()) return Conclude(flags, history, folder, restorer);
   return {status.code(),
