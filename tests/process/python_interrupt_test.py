@@ -191,6 +191,20 @@ class InterruptTest(TestCase):
         self.addCleanup(resume.join)
         volume.wait(number)
 
+    def test_a_slow_call_on_a_volume_waits_also_without_a_thread(self) -> None:
+        patient, hasty = (
+            self.enterContext(whale.Volume.open(name, self.cluster.address, size=4096, timeout=t))
+            for name, t in (("patient", HOUR), ("hasty", 2)))
+        self.cluster.pause(COORDINATOR, *SERVERS)
+        patient.write(0, bytes([1] * 4096))
+        hasty.write(0, bytes([1] * 4096))
+        self.enterContext(mock.patch("sys.is_finalizing", return_value=True))
+        self.assertRaises(whale.DeadlineExceeded, hasty.wait, hasty.commit())
+        resume = threading.Timer(2, self.cluster.resume, (COORDINATOR, *SERVERS))
+        resume.start()
+        self.addCleanup(resume.join)
+        patient.wait(patient.commit())
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

@@ -2,6 +2,7 @@
 import ctypes
 import operator
 import os
+import time
 from ctypes import (POINTER, byref, c_char_p, c_int, c_size_t, c_uint64,
                     c_void_p)
 from types import TracebackType
@@ -10,7 +11,7 @@ from typing import Any, Callable, List, NamedTuple, Optional, Sequence, Type, Ty
 from . import _library as lib
 from ._aside import CallThread, gets_signals
 from ._errors import Error, InvalidArgument, WriteOutcome, error_of
-from ._requests import Data, to_bytes
+from ._requests import Data, to_bytes, to_ms
 from ._session import options_of
 
 Cluster = Union[str, Sequence[str]]
@@ -19,6 +20,8 @@ T = TypeVar("T")
 _DEFAULT_CLUSTER = "127.0.0.1:7400"
 # A call of the main thread that has waited for 250 ms gets this status, and has changed nothing.
 _CANCELLED = 1
+_DEADLINE_EXCEEDED = 4
+_DEFAULT_TIMEOUT = 5.0
 # A longer read would often have to be repeated for that reason.
 _MAX_DIRECT_READ_BYTES = 16 << 20
 
@@ -90,7 +93,7 @@ def _call(name: str, *arguments: Any) -> None:
     return _in_turn(call) if gets_signals() else call()
 
 
-def _options(cluster: Cluster, *, timeout: Any = 5.0,
+def _options(cluster: Cluster, *, timeout: Any = _DEFAULT_TIMEOUT,
              token: Optional[str] = None, tls_ca: Optional[str] = None,
              tls_cert: Optional[str] = None, tls_key: Optional[str] = None,
              allow_plaintext: bool = False, fabric: str = "auto",
@@ -140,8 +143,9 @@ class Volume:
     `cluster` and `options` are those of whale.connect().
     """
 
-    def __init__(self, handle: c_void_p) -> None:
+    def __init__(self, handle: c_void_p, timeout_ms: int) -> None:
         self._handle: Optional[c_void_p] = handle
+        self._timeout_ms = timeout_ms
         self.info = _info_of(_FUNCTIONS["describe"](handle).contents)
 
     @staticmethod
@@ -162,7 +166,7 @@ class Volume:
         def open_it() -> Volume:
             handle = _Handle()
             _check(_FUNCTIONS["open"](*arguments, byref(handle)))
-            return Volume(handle)
+            return Volume(handle, to_ms(options.get("timeout", _DEFAULT_TIMEOUT)))
 
         return _in_turn(open_it) if gets_signals() else open_it()
 
@@ -228,10 +232,17 @@ class Volume:
     def _call(self, name: str, *arguments: Any, is_long: bool = False) -> None:
         # A thread costs more than most calls, so only those that turn out to be slow get one.
         if (((is_long or _busy) and gets_signals()) or
-                self._try(name, arguments, _CANCELLED) == _CANCELLED):
-            _in_turn(lambda: self._try(name, arguments))
+                self._try(name, arguments) == _CANCELLED):
+            _in_turn(lambda: self._repeat(name, arguments))
 
-    def _try(self, name: str, arguments: Sequence[Any], tolerated: int = 0) -> int:
+    def _repeat(self, name: str, arguments: Sequence[Any]) -> None:
+        """A program that is exiting gets no thread, so its main thread needs many tries."""
+        end = time.monotonic() + self._timeout_ms / 1000
+        while self._try(name, arguments) == _CANCELLED:
+            if time.monotonic() >= end:
+                raise error_of(_DEADLINE_EXCEEDED, lib.message(), WriteOutcome.UNKNOWN.value)
+
+    def _try(self, name: str, arguments: Sequence[Any]) -> int:
         handle = self._handle
         if handle is None:
             raise Error("the volume is closed")
@@ -239,6 +250,6 @@ class Volume:
             status: int = _FUNCTIONS[name](handle, *arguments)
         finally:
             del handle  # or the traceback of an error would keep the volume open
-        if status != tolerated:
+        if status != _CANCELLED:
             _check(status)
         return status
