@@ -8,6 +8,7 @@
 #include "client/c/many_writes.h"
 #include "client/sdk/internals.h"
 #include "client/sdk/observe_many.h"
+#include "client/sdk/observe_snapshot.h"
 #include "client/sdk/sdk_impl.h"
 #include "common/clock.h"
 
@@ -165,6 +166,9 @@ void StartOn(Client* sdk, const Request& request, absl::Duration timeout,
     case WHALE_OBSERVE_MANY:
       return client::ObserveManyAsync(sdk, request.keys(), request.read,
                                       std::move(finish));
+    case kSnapshotType:
+      return client::ObserveSnapshotAsync(sdk, request.keys(), request.read,
+                                          std::move(finish));
     case kEditType:
       return ClientInternals::Submit(
           *sdk, EditOf(request),
@@ -254,6 +258,9 @@ void whale_client::Run(const whale::c::Request& request,
     case WHALE_OBSERVE_MANY:
       return result->Set(
           whale::client::ObserveMany(sdk.get(), request.keys(), request.read));
+    case whale::c::kSnapshotType:
+      return result->Set(whale::client::ObserveSnapshot(
+          sdk.get(), request.keys(), request.read));
     case whale::c::kEditType:
       return result->Set(
           whale::c::ResultOfEdit(whale::ClientInternals::ImplOf(*sdk).Run(

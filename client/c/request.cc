@@ -93,6 +93,7 @@ absl::StatusOr<Traits> TraitsOf(uint32_t type) {
       return Traits{.flags = WHALE_WITH_RESERVED | WHALE_KEYS_ONLY |
                              WHALE_IF_SORTED};
     case WHALE_WAIT_REPLICATED:
+    case kSnapshotType:
       return Traits{};
     default:
       return NewerProgram(absl::StrCat("an operation of type ", type, ","));
@@ -236,7 +237,8 @@ absl::Status ParsePieces(const whale_mutation& given, Request* request) {
 }
 
 absl::Status ParseKeyLengths(const whale_operation& given, Request* request) {
-  if (given.type != WHALE_GET_MANY && given.type != WHALE_OBSERVE_MANY) {
+  if (given.type != WHALE_GET_MANY && given.type != WHALE_OBSERVE_MANY &&
+      given.type != kSnapshotType) {
     return absl::InvalidArgumentError(
         "only operations on many keys have `key_lengths`");
   }

@@ -22,6 +22,10 @@ inline constexpr uint32_t kCommitType = UINT32_MAX;
 // Java client sends it (Native.java), because its value has the wire's bytes.
 inline constexpr uint32_t kEditType = 0x45444954;
 
+// As WHALE_OBSERVE_MANY, by ObserveSnapshot. Only the Python package sends it,
+// because it has its own transactions.
+inline constexpr uint32_t kSnapshotType = 0x534e4150;
+
 class ManyWrites;
 
 struct Request {

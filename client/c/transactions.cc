@@ -2,7 +2,7 @@
 #include <memory>
 #include <new>
 #include <numeric>
-#include <string>
+#include <optional>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -12,11 +12,14 @@
 #include "client/c/failure.h"
 #include "client/c/request.h"
 #include "client/c/result.h"
-#include "client/sdk/conflict_retries.h"
+#include "client/sdk/transact_loop.h"
 #include "whale/transact.h"
 #include "whale/transaction.h"
 
 struct whale_transaction {
+  explicit whale_transaction(whale_client* owner)
+      : client(owner), sdk(owner->driven) {}
+
   whale_client* client;
   whale::Transaction sdk;
 };
@@ -50,8 +53,7 @@ bool SameGroup(whale_client* client, const char* a, size_t a_bytes,
 }
 
 whale_transaction* Begin(whale_client* client) {
-  return new (std::nothrow)
-      whale_transaction{client, Transaction(client->driven)};
+  return new (std::nothrow) whale_transaction(client);
 }
 
 whale_status GetInTransaction(whale_transaction* transaction, const void* key,
@@ -141,33 +143,29 @@ whale_status TransactInC(whale_client* client,
   return Guarded(why, [&] {
     const absl::StatusOr<Durability> durability = ParseDurability(flags);
     if (!durability.ok()) return Explain(durability.status(), why);
-    client::ConflictRetries retries(
-        max_attempts != 0 ? max_attempts : TransactOptions().max_attempts);
-    for (std::vector<std::string> keys;;) {
-      whale_transaction transaction{client, Transaction(client->driven)};
-      if (!keys.empty()) {
-        // The function's own gets report an error.
-        MultiGetOf(&transaction,
-                   TransactionInternals::PrepareReader(keys, &transaction.sdk))
-            .IgnoreError();
-        keys.clear();
-      }
-      const whale_status filled = function(context, &transaction);
-      if (filled != WHALE_OK &&
-          !TransactionInternals::PrepareCheck(
-              static_cast<absl::StatusCode>(filled), &transaction.sdk)) {
-        return filled;
-      }
-      const absl::Status status =
-          CommitOf(&transaction,
-                   filled == WHALE_OK ? *durability : Durability::kCommitted)
-              .status();
-      if (filled != WHALE_OK && !FailedCondition(status)) return filled;
-      if (status.ok()) return WHALE_OK;
-      if (!retries.PauseAfter(status)) return Explain(status, why);
-      if (retries.ReadsTogether())
-        keys = TransactionInternals::KeysOfReader(transaction.sdk);
-    }
+    std::optional<whale_transaction> current;
+    whale_status filled = WHALE_OK;
+    const absl::Status status =
+        client::RunAttempts(
+            {.begin = [&]() -> Transaction& {
+               return current.emplace(client).sdk;
+             },
+             .get =
+                 [&](const auto& keys) { return MultiGetOf(&*current, keys); },
+             .fill =
+                 [&] {
+                   filled = function(context, &*current);
+                   return absl::Status(static_cast<absl::StatusCode>(filled),
+                                       "");
+                 },
+             .commit =
+                 [&](Durability level) { return CommitOf(&*current, level); }},
+            max_attempts != 0 ? max_attempts : TransactOptions().max_attempts,
+            *durability)
+            .status();
+    // The function's own error keeps its message.
+    if (filled != WHALE_OK && !FailedCondition(status)) return filled;
+    return status.ok() ? WHALE_OK : Explain(status, why);
   });
 }
 

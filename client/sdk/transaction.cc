@@ -5,11 +5,20 @@
 #include <vector>
 
 #include "client/sdk/observe_many.h"
+#include "client/sdk/observe_snapshot.h"
 #include "client/shared/sharing.h"
 #include "common/status_macros.h"
 #include "whale/shared_client.h"
 
 namespace whale {
+namespace {
+
+auto AsyncObserver(bool wants_snapshot) {
+  return wants_snapshot ? client::ObserveSnapshotAsync
+                        : client::ObserveManyAsync;
+}
+
+}  // namespace
 
 std::optional<absl::StatusOr<ReadResult>> Transaction::Known(
     std::string_view key) const {
@@ -103,12 +112,14 @@ Transaction::Reads Transaction::MultiGet(
   if (unknown.empty()) return RememberAll(keys, std::vector<Observation>());
   const ReadOptions options{.timeout = timeout_};
   if (shared_ == nullptr) {
-    return RememberAll(keys, client::ObserveMany(client_, unknown, options));
+    const auto observe =
+        needs_no_check_ ? client::ObserveSnapshot : client::ObserveMany;
+    return RememberAll(keys, observe(client_, unknown, options));
   }
+  const auto start = AsyncObserver(needs_no_check_);
   return RememberAll(keys, shared_->sharing_->Await<client::Observations>(
                                [&](Client* client, auto done) {
-                                 client::ObserveManyAsync(client, unknown,
-                                                          options, done);
+                                 start(client, unknown, options, done);
                                }));
 }
 
@@ -119,7 +130,7 @@ void Transaction::MultiGetAsync(std::span<const std::string_view> keys,
     done(MultiGet(keys));
     return;
   }
-  client::ObserveManyAsync(
+  AsyncObserver(needs_no_check_)(
       client_, unknown, {.timeout = timeout_},
       [this, owned = std::vector<std::string>(keys.begin(), keys.end()),
        done = std::move(done)](client::Observations observed) mutable {

@@ -8,6 +8,7 @@ import contextlib
 import ctypes
 import importlib
 import sys
+import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -164,7 +165,49 @@ class TransactTest(TestCase):
 
         self.assertEqual(self.client.transact(read), (b"4", b"4"))
         self.assertEqual(asyncio.run(awaiting()), (b"9", b"9"))
-        self.assertRaises(whale.Conflict, self.client.transact, read_further, max_attempts=5)
+        self.assertRaises(whale.Conflict, self.client.transact, read_further, max_attempts=9)
+
+    def test_a_reader_reads_together_again_if_its_keys_have_changed(self):
+        def read(transaction):
+            self.runs += 1
+            transaction.get("{t}busy")
+            self.client.increment("{t}busy")
+            transaction.get("{t}early" if self.runs < 5 else "{t}late")
+
+        self.client.transact(read)
+        self.assertEqual(self.runs, 7)
+
+    def test_a_reader_of_many_and_long_values_ends_on_a_busy_shard(self):
+        values = {f"{{t}}{i}": bytes([i]) * (1 << 20 if i < 3 else i) for i in range(200)}
+        self.client.put_many(values)
+        keys = ["{t}busy", "{t}absent", *values]
+        has_ended = threading.Event()
+
+        def write():
+            while not has_ended.is_set():
+                self.client.increment("{t}busy")
+
+        def lose(found):
+            self.runs += 1
+            self.client.increment("{t}busy")
+            return found[1:]
+
+        async def read_async(transaction):
+            return lose(await transaction.get_many(keys))
+
+        async def awaiting():
+            async with aio.connect(self.cluster.address, timeout=60) as client:
+                return await client.transact(read_async, max_attempts=5)
+
+        with ThreadPoolExecutor(4) as pool:
+            writers = [pool.submit(write) for _ in range(4)]
+            try:
+                for _ in range(3):
+                    found = self.client.transact(lambda t: lose(t.get_many(keys)), max_attempts=5)
+                    self.assertTrue(found == asyncio.run(awaiting()) == [None, *values.values()])
+            finally:
+                has_ended.set()
+        self.assertEqual((self.runs, [writer.result() for writer in writers]), (30, [None] * 4))
 
     def test_an_unknown_outcome_is_not_repeated(self):
         def stall(transaction):

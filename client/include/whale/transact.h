@@ -44,9 +44,11 @@ struct TransactOptions {
 // pass on at once. So do kCancelled, kDeadlineExceeded and kDataLoss, which may
 // be of a write that took effect.
 //
-// A function that only reads could lose to busy writers for ever. After its
-// fourth conflict, Transact therefore reads its keys together before it runs.
-// If those reads are of one moment, later changes are no conflict.
+// A function that only reads could lose to busy writers for ever. Before the
+// fifth attempt, and before every second one after it, Transact therefore reads
+// the keys of the last attempt at one moment. If the function needs no other
+// key, it has no conflict. That is certain from cluster version 22 on, for
+// values of up to 64 MiB together.
 using TransactFunction = absl::FunctionRef<absl::Status(Transaction&)>;
 
 // Errors: as Transaction::Commit.

@@ -33,9 +33,9 @@ class AsyncTransaction(Collector):
         await self._fetch(self._unknown(names))
         return list(map(self._value, names))
 
-    async def _fetch(self, keys: List[bytes]) -> None:
+    async def _fetch(self, keys: List[bytes], at_one_moment: bool = False) -> None:
         if keys:
-            request = within(self._timeout, observe_many(keys))
+            request = within(self._timeout, observe_many(keys, at_one_moment))
             self._remember(keys, await self._driver.start(request))
 
     async def commit(self, *, replicated: bool = False) -> BatchResult:

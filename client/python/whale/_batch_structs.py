@@ -46,11 +46,12 @@ def observe(key: bytes) -> Request[Read]:
     return _read, RAISES, (lib.OBSERVE, 0, key, b"", 0, 0, 0)
 
 
-def observe_many(keys: List[bytes]) -> Request[List[Read]]:
+def observe_many(keys: List[bytes], at_one_moment: bool) -> Request[List[Read]]:
     """`keys` must not be empty."""
     joined = b"".join(keys)
+    kind = lib.SNAPSHOT if at_one_moment else lib.OBSERVE_MANY
     return _reads, RAISES, lib.Operation(
-        sizeof(lib.Operation), lib.OBSERVE_MANY, 0, joined, len(joined),
+        sizeof(lib.Operation), kind, 0, joined, len(joined),
         key_lengths=packed(list(map(len, keys))), key_count=len(keys))
 
 
