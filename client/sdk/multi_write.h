@@ -16,6 +16,10 @@
 
 namespace whale::client {
 
+// For a stream of writes: four windows of a call, so that the pause between two
+// calls costs little.
+inline constexpr size_t kWritesPerCall = 16384;
+
 class MultiWriteCall final : public WriteList {
  public:
   explicit MultiWriteCall(std::span<const Mutation> mutations);

@@ -73,6 +73,14 @@ class ScaleTest(unittest.TestCase):
             self.tool("restore", backups, "--backup", number)
             self.assertEqual(sorted(self.tool("list").stdout.split()), keys)
 
+    def test_delete_takes_more_keys_than_it_keeps_in_memory(self):
+        self.start(shards=4)  # for a larger pool
+        self.load([*(f"k{i:03899}\tv" for i in range(18_000)), "other\tv"])
+        for flags in ["--dry-run"], []:
+            done = self.json("delete", "--prefix", "k", *flags)
+            self.assertEqual((done["keys"], done["bytes"]), (18_000, 18_000 * 3901))
+        self.assertEqual(self.tool("list").stdout, b"other\n")
+
     def test_waiters_of_a_stalled_key_get_tryagain(self):
         self.start()
         for seconds in growing_timeouts():

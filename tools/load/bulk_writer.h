@@ -22,10 +22,6 @@
 
 namespace whale::tools {
 
-// Four windows of Client::MultiWrite, so that the pause between two calls costs
-// little.
-inline constexpr size_t kDefaultWritesPerCall = 16384;
-
 class BulkWriter {
  public:
   // `wrote` is false if the write's condition was not met. It must not call the
@@ -34,7 +30,7 @@ class BulkWriter {
 
   // `max_writes`: of one call.
   explicit BulkWriter(BulkClient* client,
-                      size_t max_writes = kDefaultWritesPerCall);
+                      size_t max_writes = client::kWritesPerCall);
   BulkWriter(const BulkWriter&) = delete;
   BulkWriter& operator=(const BulkWriter&) = delete;
 
