@@ -79,6 +79,20 @@ void CheckTransact(AnyClient* client) {
   };
   EXPECT_EQ(Transact(client, only_read).status(), absl::OkStatus());
   EXPECT_EQ(runs, 5);
+  // The fifth run needs a key that the fourth has not read.
+  const std::string long_value(3 << 20, 'v');
+  ASSERT_TRUE(client->Put("{count}long", long_value).ok());
+  runs = 0;
+  const auto read_more = [&](Transaction& transaction) {
+    transaction.Get("{count}busy").IgnoreError();
+    EXPECT_TRUE(absl::IsNotFound(transaction.Get("{count}absent").status()));
+    if (++runs >= 5) {
+      EXPECT_TRUE(transaction.Get("{count}long").value().value == long_value);
+    }
+    return client->Increment("{count}busy").status();
+  };
+  EXPECT_EQ(Transact(client, read_more).status(), absl::OkStatus());
+  EXPECT_EQ(runs, 7);
 }
 
 template <typename AnyClient>
