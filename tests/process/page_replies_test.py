@@ -31,19 +31,29 @@ class PageCase(TestCase):
         cluster.start(COORDINATOR)
         flags = cluster.server_flags
         for server in servers:  # a shared zone is a warning
-            cluster.server_flags = [*flags, "--zone", f"zone-{server}"]
+            cluster.server_flags = [*flags, "--spin", "0", "--zone", f"zone-{server}"]
             cluster.start(server)
         cluster.server_flags = flags
-        cluster.wait_until_served_by(*servers)
         self.page = Page(self.directory, cluster.http_port(COORDINATOR))
+        self.wait_until_served_by(*servers)
         return cluster
+
+    def wait_until_served_by(self, *servers):
+        """Polls the page first, because each run of `whale status` costs far more."""
+        def is_served():
+            reply = self.page.reply()
+            return reply.get("all_active") and all(
+                {one["server"] for one in shard["replicas"]} == set(servers)
+                for shard in reply["shards"])
+        wait_for(f"servers {servers} to serve", is_served)
+        self.cluster.wait_until_served_by(*servers)
 
 
 class PageRepliesTest(PageCase):
     in_memory = True
 
     def load(self):
-        self.cluster.tool("bench", "ycsb", "--phase", "load", "--records", KEYS)
+        self.cluster.tool("bench", "ycsb", "--phase", "load", "--records", KEYS, "--pipeline", 32)
         self.wait_for_keys(KEYS)
 
     def fill(self):
@@ -56,6 +66,10 @@ class PageRepliesTest(PageCase):
     def text(self):
         return self.cluster.tool("status").stdout.decode()
 
+    def wait_for_text(self, text):
+        wait_for(f"{text} in a reply", lambda: text in str(self.page.reply()))
+        wait_for(f"{text} in the status", lambda: text in self.text())
+
     def follow_advice(self):
         """Runs each complete `whale admin` command of the status. Returns them."""
         commands = {command for command in re.findall(r"`whale (admin [^`]+)`", self.text())
@@ -66,9 +80,9 @@ class PageRepliesTest(PageCase):
 
     def assert_calm_during(self, plans):
         """Runs one plan after the other under load, until a reply has met the short pause of
-        one. Returns the view of that reply."""
+        one. Returns that reply and its view."""
         self.cluster.spawn("writes", "bench", "ycsb", "--workload", "w", "--records", 10,
-                           "--value-bytes", 100_000, "--operations", 10 ** 9, "--rate", 100,
+                           "--value-bytes", 100_000, "--operations", 10 ** 9, "--rate", 20,
                            "--quiet")
         replies = []
 
@@ -89,39 +103,49 @@ class PageRepliesTest(PageCase):
                 continue
             self.assertIn(view["level"], ("good", "note", "wait"), view)
             self.assertEqual(view["warnings"], [], view)
-        paused = next(view for reply, view in zip(replies, views) if not reply["all_active"])
-        self.assertRegex(paused["line"], "^a planned change pauses shard")
-        return paused
+        reply, view = next(pair for pair in zip(replies, views) if not pair[0]["all_active"])
+        self.assertRegex(view["line"], "^a planned change pauses shard")
+        return reply, view
 
     def test_new_chain_is_no_failure(self):
         self.start(self.new_cluster(shards=1))
-        view = self.assert_calm_during(
+        _, view = self.assert_calm_during(
             ("set-chain", 0, chain) for chain in cycle(("3,1,2", "1,2,3")))
         self.assertEqual((view["title"], view["cure"]),
                          ("Shard 0 pauses as planned", "Nothing to do."))
 
-    def test_split_is_no_failure(self):
+    def test_split_is_no_failure_and_says_what_it_waits_for(self):
         cluster = self.new_cluster(shards=2)
         cluster.server_flags[-1] = "512MiB"
         self.start(cluster)
-        view = self.assert_calm_during(("split", "--shards", shards) for shards in count(3))
+        reply, view = self.assert_calm_during(("split", "--shards", shards) for shards in count(3))
         self.assertRegex(view["title"], r"^Splitting to \d shards$")
 
-    def test_stopped_cluster_is_not_said_to_continue(self):
-        cluster = self.start(self.new_cluster(shards=1))
-        cluster.kill(COORDINATOR, *SERVERS)
-        view, = self.page.views(self.page.reply())
-        self.assertEqual(view["title"], "No connection to the coordinator")
-        self.assertRegex(view["text"], "^This page cannot know whether the servers run")
+        # sim/stuck_split_test.cc checks when the coordinator gives which of these causes.
+        child = reply["split"]["child"]
+        for shard in reply["shards"]:
+            shard["active"] = shard["shard"] != child
+        reply["split"]["waits_for"] = "free space"
+        planned, stuck = self.page.views(*(
+            reply | {"verdict": reply["verdict"] | {"cause": cause, "shards": [child]}}
+            for cause in ("planned_pause", "shards_stopped")))
+        self.assertEqual(planned["cure"], "The split waits: free space.")
+        self.assertEqual((stuck["level"], stuck["title"], stuck["cure"]),
+                         ("bad", f"Shard {child} pauses", "The split waits: free space."))
 
     def test_small_and_large_values_take_their_own_ways(self):
         cluster = self.start(self.new_cluster(shards=1))
         cluster.tool("admin", "set-policy", "--by-value-max-bytes", "2KiB", "--wait")
-        replies = []
+        replies = [self.page.reply()]
+
+        def primary_has_reported():
+            replies.append(self.page.reply())
+            before, now = (reply["servers"][0]["report_age_us"] for reply in replies[-2:])
+            return now < before
 
         def drawn():
             """For each replica, whether packets move in its link, and what its wire carries."""
-            replies.append(self.page.reply())
+            wait_for("a report", primary_has_reported)  # each view starts Node.js
             chain, = self.page.views(*replies)[-1]["chains"]
             self.assertIn("up to 2 KiB go straight to every backup", chain["route"])
             return [(one["link_flows"], one["carries"]) for one in chain["stations"]]
@@ -139,35 +163,58 @@ class PageRepliesTest(PageCase):
         cluster = self.start(self.new_cluster(shards=2))
         cluster.tool("admin", "set-policy", "--min-replicas", 1, "--wait")
         cluster.kill(3)
-        cluster.wait_until_served_by(1, 2)
+        self.wait_until_served_by(1, 2)
         view = self.page.view_with("server_unreachable")
         self.assertEqual(view["line"],
                          "degraded: every shard serves, but shards 0, 1 have only 2 of 3 replicas")
         self.assertIn("with 2 copies of shards 0 and 1.", view["text"])
         cluster.kill(2)
-        cluster.wait_until_served_by(1)
+        self.wait_until_served_by(1)
         view = self.page.view_with("server_unreachable")
         self.assertIn("only one copy of shards 0 and 1 is left, on server 1.", view["text"])
 
-    def test_memory_is_said_not_to_survive_a_power_loss(self):
+    def test_healthy_cluster_until_it_is_stopped(self):
+        # These checks share a cluster, because starting it takes most of their time.
+        record = self.directory / "record"
+        record.write_text(f"{int(time.time())}\n")
         cluster = self.new_cluster(shards=1)
         cluster.domain = "shm"
+        cluster.coordinator_flags += ["--backup-record", str(record)]
         self.start(cluster)
-        self.assertEqual(self.page.view_with("none")["risk"],
-                         "Servers 1, 2 and 3 may lose all data in a power loss.")
+        with self.subTest("memory is said not to survive a power loss"):
+            self.assertEqual(self.page.view_with("none")["risk"],
+                             "Servers 1, 2 and 3 may lose all data in a power loss.")
 
-    def test_large_values_alone_get_advice_on_their_size(self):
-        cluster = self.start(self.new_cluster(shards=1))
-        self.load()
-        self.assertNotIn("4 MiB", self.page.reply()["capacity"]["advice"])
-        cluster.tool("put", "large", "-", stdin=bytes(4 << 20))
-        wait_for("the advice", lambda: "Values of 4 MiB" in self.page.reply()["capacity"]["advice"])
+        with self.subTest("stalled writes show the advice of the verdict"):
+            reply = self.page.reply()
+            reply["verdict"].update(level="degraded", cause="writes_stalled", advice="Delete keys.")
+            view, = self.page.views(reply)
+            self.assertEqual((view["title"], view["cure"]), ("Writes are stalled", "Delete keys."))
+
+        with self.subTest("a backup is overdue"):
+            record.write_text(f"{int(time.time()) - 9 * 3600}\n")
+            wait_for("the old backup", lambda: self.page.reply()["backup"]["overdue"])
+            view = self.page.view_with("warnings")
+            self.assertEqual((view["level"], view["title"]), ("warn", "A backup is overdue"))
+
+        with self.subTest("large values alone get advice on their size"):
+            self.load()
+            self.assertNotIn("4 MiB", self.page.reply()["capacity"]["advice"])
+            cluster.tool("put", "large", "-", stdin=bytes(4 << 20))
+            wait_for("the advice",
+                     lambda: "Values of 4 MiB" in self.page.reply()["capacity"]["advice"])
+
+        with self.subTest("a stopped cluster is not said to continue"):
+            cluster.kill(COORDINATOR, *SERVERS)
+            view, = self.page.views(self.page.reply())
+            self.assertEqual(view["title"], "No connection to the coordinator")
+            self.assertRegex(view["text"], "^This page cannot know whether the servers run")
 
     def test_restart_of_the_coordinator_shows_no_outage(self):
         cluster = self.start(self.new_cluster(shards=3))
         self.load()
         cluster.spawn("load", "bench", "ycsb", "--workload", "a", "--phase", "run", "--records",
-                      KEYS, "--operations", 10 ** 9, "--rate", 100, "--quiet")
+                      KEYS, "--operations", 10 ** 9, "--rate", 20, "--quiet")
         replies = []
 
         def has_waited_in_a_restart():
@@ -205,7 +252,7 @@ class PageRepliesTest(PageCase):
         self.assertEqual(view["title"], "Servers 2 and 3 are unreachable, all shards wait")
         self.assertIsNone(view["numbers"]["Keys"])
         cluster.start(2)
-        cluster.wait_until_served_by(1, 2)
+        self.wait_until_served_by(1, 2)
         self.wait_for_keys(KEYS)
         reply = self.page.reply()
         self.assertEqual(reply["unheard_servers"], [3])
@@ -228,9 +275,9 @@ class PageRepliesTest(PageCase):
         self.assertIn("may be stopped now: no server\n", self.text())
         self.assertNotIn("goes on when", self.text())
 
-        wait_for("a way out", lambda: "set-policy --min-replicas 1" in self.text())
+        self.wait_for_text("set-policy --min-replicas 1")
         self.follow_advice()
-        cluster.wait_until_served_by(1)
+        self.wait_until_served_by(1)
         self.assertEqual(len(cluster.tool("list").stdout.splitlines()), KEYS)
 
     def test_full_pool_and_then_a_dead_server(self):
@@ -246,7 +293,7 @@ class PageRepliesTest(PageCase):
         self.assertEqual(self.follow_advice(), {"admin add-server 4 --dry-run"})
 
         cluster.kill(1)
-        cluster.wait_until_served_by(2, 3)
+        self.wait_until_served_by(2, 3)
         view = self.page.view_with("server_unreachable_and_pool_full")
         self.assertEqual(view["title"], "Server 1 is unreachable, and shard 0 is full")
         self.assertEqual(view["cure"], "Start server 1 with its pool, and stop no other server.")
@@ -275,7 +322,7 @@ class PageRepliesTest(PageCase):
         for server in SERVERS:
             (cluster.directory / f"server-{server}").rename(cluster.directory / f"kept-{server}")
         cluster.start(*SERVERS)
-        wait_for("the advice", lambda: "`whale admin declare-lost 0`" in self.text())
+        self.wait_for_text("`whale admin declare-lost 0`")
         self.assertEqual(self.follow_advice(), {"admin declare-lost 0"})
         cluster.kill(*SERVERS)
         for server in SERVERS:
@@ -331,23 +378,6 @@ class PageRepliesTest(PageCase):
         cluster.start_gateway(PORT + 1)
         self.assertEqual(self.page.view_with("none")["level"], "good")
 
-    def test_stalled_writes_show_the_advice_of_the_verdict(self):
-        self.start(self.new_cluster(shards=1))
-        self.page.view_with("none")
-        reply = self.page.reply()
-        reply["verdict"].update(level="degraded", cause="writes_stalled", advice="Delete keys.")
-        view, = self.page.views(reply)
-        self.assertEqual((view["title"], view["cure"]), ("Writes are stalled", "Delete keys."))
-
-    def test_overdue_backup(self):
-        record = self.directory / "record"
-        record.write_text(f"{int(time.time()) - 9 * 3600}\n")
-        cluster = self.new_cluster(shards=1)
-        cluster.coordinator_flags += ["--backup-record", str(record)]
-        self.start(cluster)
-        view = self.page.view_with("warnings")
-        self.assertEqual((view["level"], view["title"]), ("warn", "A backup is overdue"))
-
 
 class DiskRepliesTest(PageCase):
     def test_slow_and_hung_disk(self):
@@ -360,6 +390,7 @@ class DiskRepliesTest(PageCase):
         cluster.spawn("load", "bench", "ycsb", "--workload", "w", "--records", 10,
                       "--operations", 10 ** 9, "--rate", 20, "--quiet")
         cluster.disks[3].state.sync_us = 150_000
+        wait_for("a slow replica", lambda: self.page.reply()["slow_replicas"])
         wait_for("the slow disk", lambda: self.page.view_with("warnings")["title"]
                  == "Writes wait for the disk of server 3")
         cluster.disks[3].stall()

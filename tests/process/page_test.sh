@@ -16,13 +16,14 @@ for program in chromedriver curl jq; do
   fi
 done
 
+TMPDIR=$("$(dirname "$0")/../support/pool_directory.sh")
 # shellcheck source=tests/support/cluster.sh
 source "$(dirname "$0")/../support/cluster.sh"
 session=
 before_cleanup() { [[ -z $session ]] || driver DELETE "" >/dev/null; }
 explain_failure() { [[ -z $session ]] || evaluate 'document.body.innerText'; }
 
-serve() { start_server "$1" --shards 3 --pool-bytes 384MiB --domain shm --zone "zone-$1"; }
+serve() { start_server "$1" --shards 3 --pool-bytes 384MiB --domain shm --spin 0 --zone "zone-$1"; }
 
 # One command of the WebDriver protocol to the session; prints its value.
 driver() { # METHOD PATH [JSON]
@@ -32,12 +33,25 @@ driver() { # METHOD PATH [JSON]
 evaluate() { # EXPRESSION
   driver POST /execute/sync "$(jq -n --arg script "return $1" '{script: $script, args: []}')"
 }
-# Waits until the expression has a value that matches.
+# Waits until a line of the expression's value matches. The browser does the waiting, because
+# each command to it costs several processes.
 expect() { # NAME REGEX EXPRESSION
-  local end=$((SECONDS + 60)) value
-  until value=$(evaluate "$3") && grep -Eq -- "$2" <<<"$value"; do
-    [[ $SECONDS -lt $end ]] || fail "$1: should match /$2/, is: $value"
-  done
+  local value
+  value=$(driver POST /execute/async "$(jq -n --arg regex "$2" --arg script '
+    const [regex, done] = arguments;
+    const end = performance.now() + 1000 * '"$await_seconds"';
+    const look = () => {
+      let value;
+      try {
+        value = String('"$3"');
+        if (value.split("\n").some((line) => new RegExp(regex).test(line))) return done("matches");
+      } catch (error) {
+        value = String(error);
+      }
+      performance.now() < end ? setTimeout(look, 100) : done("is: " + value);
+    };
+    look();' '{script: $script, args: [$regex]}')")
+  [[ $value == matches ]] || fail "$1: should match /$2/, $value"
   echo "passed: $1"
   [[ -z $pictures ]] ||
     driver GET /screenshot | base64 -d >"$pictures/${1// /-}.png"
@@ -50,9 +64,8 @@ readonly ROLES='[...document.querySelectorAll(".chain")].map(
   (chain) => [...chain.querySelectorAll(".role")].map((role) => role.innerText).join(" ")).join("; ")'
 
 start driver chromedriver --port=0
-until driver_port=$(grep -oP 'successfully on port \K[0-9]+' "$work/driver.log"); do
-  kill -0 "${pids[driver]}" 2>/dev/null || fail "chromedriver does not start"
-done
+until_ok "chromedriver does not start" grep -q 'successfully on port [0-9]*\.' "$work/driver.log"
+driver_port=$(grep -oP 'successfully on port \K[0-9]+' "$work/driver.log")
 arguments='"--headless=new", "--window-size=1280,1500", "--disable-gpu", "--disable-quic",
   "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"'
 # The sandbox of Chromium does not work for root.
@@ -64,10 +77,10 @@ session=$(jq -r .sessionId <<<"$created") || fail "no browser: $created"
 
 : >"$work/whale.toml"
 start_coordinator --shards 3 --config "$work/whale.toml" --backup-record "$work/record"
-until curl -s "http://127.0.0.1:$((port + 9))/healthz" >/dev/null; do
-  kill -0 "${pids[coordinator]}" 2>/dev/null || fail "the coordinator does not start"
-done
+until_ok "the coordinator does not start" curl -s "http://127.0.0.1:$((port + 9))/healthz"
 driver POST /url '{"url": "http://127.0.0.1:'$((port + 9))'/"}' >/dev/null
+# Animations still exist, but the browser need not draw their frames without a GPU.
+driver POST /goog/cdp/execute '{"cmd": "Animation.setPlaybackRate", "params": {"playbackRate": 0}}' >/dev/null
 serve 1
 expect "the cluster forms" "is forming" "$TITLE"
 serve 2
@@ -102,7 +115,7 @@ readonly MOVING='[...document.querySelectorAll(".chain:first-child .stations > l
   li.querySelector(".link i").getAnimations().length + " " +
   (li.querySelector(".wire").getAnimations().length ? li.querySelector(".wire").dataset.carries : "still")).join()'
 for way in "20 0 values" "100000 1 metadata"; do
-  start load "$whale" bench ycsb --workload w --records 100 --value-bytes "${way%% *}" --rate 100 \
+  start load "$whale" bench ycsb --workload w --records 10 --value-bytes "${way%% *}" --rate 20 \
     --operations 1000000000 --quiet --cluster "127.0.0.1:$port"
   expect "values of ${way%% *} bytes take their way" "^1 ,1 ,${way#* }\$" "$MOVING"
   kill "${pids[load]}"
@@ -209,8 +222,9 @@ serve 2
 expect "the server returned" "All is well" "$TITLE"
 
 admin() { "$whale" admin "$@" --cluster "127.0.0.1:$port" >/dev/null || fail "admin $1 fails"; }
-"$whale" bench ycsb --phase load --records 20000 --quiet --cluster "127.0.0.1:$port" >/dev/null
-admin set-policy --copy-bytes-per-second 256KiB
+"$whale" bench ycsb --phase load --records 1000 --value-bytes 20000 --pipeline 32 --quiet \
+  --cluster "127.0.0.1:$port" >/dev/null || fail "cannot load"
+admin set-policy --copy-bytes-per-second 64KiB
 admin split --shards 4
 expect "a split shows its progress" \
   'Splitting to 4 shards .* Shard 3 takes half of shard 0. It has copied [0-9.]+ [KM]iB of about' \
