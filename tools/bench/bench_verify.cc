@@ -162,8 +162,7 @@ void RegisterBenchVerify(Program& program) {
       "it reads each key at every\n"
       "replica, checks the history, and deletes the keys unless the check "
       "failed. Ctrl-C ends the load\n"
-      "early. Exit code 0: passed, 1: failed, 2: could not start, 3: "
-      "undecided.");
+      "early. Exit code 1 if the check has failed, and 3 if it is undecided.");
   auto flags = std::make_shared<VerifyFlags>();
   verify::Settings& settings = flags->settings;
   Options& options = command.options;

@@ -635,13 +635,15 @@ void RegisterBenchYcsb(Program& program) {
                   "compares the pools there");
   const std::set<std::string> other_flags = options.names();
   options.AddCount("port", &flags->dev_options.port,
-                   "port of the cluster of --dev; default: a free one", 1);
+                   "port of the cluster of --dev", 1);
+  options.DescribeDefault("port", "a free one");
   options.AddString(
       "policy", &flags->policy,
       "policy of the cluster of --dev: mirrors=N,by-value-max-bytes=SIZE,..");
   AddFormationFlags(&options, &flags->dev_options.cluster);
   // --fabric and --verbs are the clients' and, with --dev, the servers'.
   AddPoolFlags(&options, &flags->dev_options.server);
+  options.DescribeDefault("pool-bytes", "enough for the run");
   flags->dev_flags = options.names();
   for (const std::string& name : other_flags) flags->dev_flags.erase(name);
   command.run = [flags] { return RunYcsb(flags.get()); };

@@ -129,6 +129,11 @@ void Options::Add(const std::string& name, const std::string& kind,
   if (!default_text.empty()) flag->option->default_str(default_text);
 }
 
+void Options::DescribeDefault(const std::string& name,
+                              const std::string& text) {
+  app_->get_option("--" + name)->default_str(text);
+}
+
 void Options::AddString(const std::string& name, std::string* value,
                         const std::string& help) {
   Add(name, "TEXT", *value, help, [value](std::string_view text) {

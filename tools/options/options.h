@@ -100,6 +100,9 @@ class Options {
   // default.
   void AddAlias(const std::string& alias);
 
+  // For a flag whose default the command computes: the help shows `text`.
+  void DescribeDefault(const std::string& name, const std::string& text);
+
   // If the list `name` is given several times, all of them count.
   void JoinRepeated(const std::string& name);
 

@@ -22,6 +22,16 @@ class HelpTest(unittest.TestCase):
         self.assertRegex(PAGES[""].text, r"Commands for keys:\n  put ")
         self.assertRegex(PAGES["dev"].text, r"--port N +port .* \(default: 7400\)")
 
+    def test_no_flag_has_two_defaults(self):
+        twice = [f"{name} {flag}" for name, page in PAGES.items()
+                 for rows in page.sections.values() for flag, description in rows
+                 if "=" in flag and re.search("default:|by default", description, re.IGNORECASE)]
+        self.assertEqual(twice, [], "use Options::DescribeDefault")
+
+    def test_only_the_common_footer_lists_all_exit_codes(self):
+        self.assertEqual([name for name, page in PAGES.items()
+                          if len(re.findall(r"(?i)exit\scode[^.]*\s0\b", page.footer)) != 1], [])
+
     def test_lines_fit(self):
         long = [f"{name}: {line}" for name, page in PAGES.items()
                 for line in page.text.splitlines() if len(line) > 100]
