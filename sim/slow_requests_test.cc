@@ -6,11 +6,17 @@
 #include <cstdint>
 #include <numeric>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "client/base/batch_request.h"
+#include "client/base/snapshot_reader.h"
 #include "node/base/wait.h"
+#include "proto/elements.h"
+#include "proto/snapshot.h"
 #include "sim/network/network_fixture.h"
+#include "whale/scan.h"
 
 namespace whale::sim::slow_requests_test {
 namespace {
@@ -20,6 +26,7 @@ using ::testing::AllOf;
 using ::testing::Contains;
 using ::testing::ContainsRegex;
 using ::testing::ElementsAre;
+using ::testing::EndsWith;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::Not;
@@ -251,6 +258,210 @@ TEST_F(SlowRequestsTest, ConfirmationOfAReadNamesTheSilentMember) {
             HasSubstr("a read of shard 0 took 7"),
             HasSubstr(absl::StrCat(backup, " to confirm the epoch (lease)")))));
     EXPECT_EQ(Slow(1, WaitStage::kLease), 1U);
+  }
+}
+
+TEST_F(SlowRequestsTest, LearnerWithASlowDiskIsNamed) {
+  ClusterSetup setup = WithDisks();
+  setup.segment_bytes = 32 << 10;
+  setup.segment_slots = 48;
+  setup.window_bytes = 256 << 10;
+  setup.disk_interval_ns = 20 * kMillisecond;
+  Start(setup);
+  Kill(3);
+  AwaitExclusion(3);
+  WriteAtOnce(200, 4000);
+  Restart(3);
+  DiskOf(3).set_delay_ns(60 * kMillisecond);
+  for (int i = 0; i < 2000 && Slow(1, WaitStage::kLearner) == 0; ++i) {
+    WriteAtOnce(4, 4000);
+  }
+  EXPECT_THAT(LinesOf(1),
+              Contains(EndsWith("replica at server 3 to catch up (learner)")));
+}
+
+// Its NIC acknowledges, but only its thread grants segments.
+TEST_F(SlowRequestsTest, PausedBackupGrantsNoSegment) {
+  for (const uint32_t backup : {2, 3}) {
+    ClusterSetup setup = Usual();
+    setup.window_bytes = 4 << 20;
+    Begin(setup);
+    Pause(backup, kStallNs);
+    WriteAtOnce(60, 20'000);
+    EXPECT_THAT(LinesOf(1), ElementsAre(EndsWith(absl::StrCat(
+                                "segment at server ", backup, " (segment)"))));
+  }
+}
+
+// The primary learns what is free only from members that have applied its log.
+TEST_F(SlowRequestsTest, NearlyFullPoolWaitsForItsFreeSpace) {
+  Begin();
+  int keys = 0;
+  while (Write(absl::StrCat("filler", keys), 20'000)) ++keys;
+  for (int i = 0; i < 4; ++i) {
+    const std::string key = absl::StrCat("filler", i);
+    ASSERT_TRUE(Call({.type = OperationType::kDelete, .key = key}).status.ok());
+  }
+  Run(11 * kSecond);
+  const size_t lines = LinesOf(1).size();
+  Pause(3, kStallNs);
+  while (Write(absl::StrCat("filler", keys), 20'000)) ++keys;
+  ASSERT_EQ(LinesOf(1).size(), lines + 1);
+  EXPECT_THAT(LinesOf(1).back(), EndsWith("in the pool of server 1 (space)"));
+}
+
+// Each loss doubles the time for which other writers leave the key alone.
+TEST_F(SlowRequestsTest, PutWaitsForTheLoserOfAConflict) {
+  Begin();
+  const client::Operation put{.type = OperationType::kPut,
+                              .key = "set",
+                              .value = "s\1m",
+                              .typed = true};
+  ASSERT_TRUE(Call(put).status.ok());
+  auto other = cluster_->AddClient();
+  for (int loss = 0; loss < 4; ++loss) {
+    ASSERT_TRUE(
+        absl::IsFailedPrecondition(Call({.type = OperationType::kDeleteIf,
+                                         .key = "set",
+                                         .expected_version = 1})
+                                       .status));
+    std::swap(client_, other);
+    const int64_t begin_ns = world_->now_ns();
+    ASSERT_TRUE(Call(put).status.ok());
+    Run(world_->now_ns() - begin_ns + 10 * kMillisecond);
+    std::swap(client_, other);
+  }
+  EXPECT_THAT(LinesOf(1), ElementsAre(EndsWith("on the same key (conflict)")));
+  EXPECT_EQ(Slow(1, WaitStage::kConflict), AllSlow(1));
+}
+
+// The value does not pass the paused mirror, so the tail reads the primary's.
+TEST_F(SlowRequestsTest, ReadAtTheTailWaitsForThePrimary) {
+  Begin();
+  const client::Operation get{
+      .key = "key", .read_level = client::ReadLevel::kStale, .replica = 3};
+  ASSERT_TRUE(absl::IsNotFound(Call(get).status));
+  Pause(2, 3 * kStallNs);
+  ASSERT_TRUE(Write("key", 16'000));
+  Run(100 * kMillisecond);
+  Silence(3);
+  EXPECT_EQ(Call(get).value.size(), 16'000U);
+  EXPECT_THAT(LinesOf(3),
+              ElementsAre(AllOf(HasSubstr("a read of shard 0 took 7"),
+                                EndsWith("the primary, server 1 (primary)"))));
+}
+
+TEST_F(SlowRequestsTest, BatchOfOnlyConditionsWaitsForTheWriteThatItSees) {
+  Begin(WithDisks());
+  const uint64_t timed_writes = CountersOf(1).write_times.count();
+  HangDisk(1, kStallNs);
+  client_->Submit({.type = OperationType::kPut, .key = "key", .value = "v"},
+                  [](const client::OperationResult&) {});
+  Run(10 * kMillisecond);
+  client::BatchRequest batch;
+  batch.IfVersion("key", 0);
+  client_->core()->SubmitBatch(batch, /*full_durability=*/false, 5 * kSecond,
+                               [](const client::OperationResult&) {});
+  client_->Wake();
+  Run(2 * kStallNs);
+  EXPECT_EQ(Slow(1, WaitStage::kDisk), 2U);
+  EXPECT_EQ(CountersOf(1).write_times.count(), timed_writes + 1);
+}
+
+enum class Read : uint8_t { kGet, kSelect, kList, kScan, kSnapshot };
+
+class SlowReadsTest : public SlowRequestsTest {
+ protected:
+  // Of the key "key", or of all keys.
+  void StartRead(Read read) {
+    ++unfinished_;
+    const auto done = [this](const auto& /*result*/) { --unfinished_; };
+    switch (read) {
+      case Read::kGet:
+        return client_->Submit({.key = "key", .replica = 1}, done);
+      case Read::kSelect:
+        return client_->Submit(
+            {.type = OperationType::kSelect, .key = "key", .value = "\1m"},
+            done);
+      case Read::kList:
+        return client_->Submit({.type = OperationType::kList}, done);
+      case Read::kScan:
+        client_->core()->Scan({.limit = 10}, 5 * kSecond, done);
+        break;
+      case Read::kSnapshot:
+        client_->core()->SubmitSnapshot({.flags = wire::kOfPrefix, .shards = 1},
+                                        5 * kSecond, done);
+        break;
+    }
+    client_->Wake();
+  }
+  void AwaitReads() {
+    Await(10 * kSecond, [this] { return unfinished_ == 0; });
+    ASSERT_EQ(unfinished_, 0);
+  }
+
+  int unfinished_ = 0;
+};
+
+// A key is absent only once a record with a later time is committed.
+TEST_F(SlowReadsTest, ReadOfAnExpiredKeyWaitsForTheDisk) {
+  for (const Read read :
+       {Read::kGet, Read::kList, Read::kScan, Read::kSnapshot}) {
+    SCOPED_TRACE(static_cast<int>(read));
+    ClusterSetup setup = WithDisks();
+    setup.primary_reads = true;
+    Begin(setup);
+    StartRead(read);
+    AwaitReads();
+    PutAll({"key"}, "value", /*lifetime_ms=*/20);
+    HangDisk(1, kStallNs);
+    Run(40 * kMillisecond);
+    StartRead(read);
+    AwaitReads();
+    EXPECT_THAT(LinesOf(1),
+                Contains(AllOf(HasSubstr("a read of shard 0 took 6"),
+                               EndsWith("the disk of server 1 (disk)"))));
+    EXPECT_EQ(AllSlow(1), 1U);
+  }
+}
+
+TEST_F(SlowReadsTest, ListThatAFailoverEndsNamesTheLostMember) {
+  Start(Usual());
+  PutAll({"key"}, "value", /*lifetime_ms=*/20);
+  Unplug(3);
+  Run(21 * kMillisecond);
+  StartRead(Read::kList);
+  AwaitReads();
+  EXPECT_THAT(LinesOf(1), Contains(AllOf(HasSubstr("a read of shard 0"),
+                                         HasSubstr("server 3"))));
+}
+
+// A turn serves only some of these reads, and each turn takes 60 ms.
+TEST_F(SlowReadsTest, CostlyReadsWaitForLaterTurns) {
+  for (const Read read :
+       {Read::kGet, Read::kSelect, Read::kList, Read::kSnapshot}) {
+    SCOPED_TRACE(static_cast<int>(read));
+    ClusterSetup setup = Usual();
+    setup.segment_bytes = 1 << 20;
+    setup.has_one_kernel = true;
+    setup.reads = ReadPolicy::kLeased;
+    Begin(setup);
+    std::string set = "s";
+    wire::AppendSized(std::string(300'000, 'm'), &set);
+    ASSERT_TRUE(Call({.type = OperationType::kPut,
+                      .key = "key",
+                      .value = set,
+                      .typed = true})
+                    .status.ok());
+    StartRead(read);
+    AwaitReads();
+    ServerOf(1).SetSlowness(60'000);
+    Pause(1, 2 * kMillisecond);  // so that one turn takes all requests
+    for (int i = 0; i < 48; ++i) StartRead(read);
+    AwaitReads();
+    EXPECT_THAT(LinesOf(1), Contains(AllOf(HasSubstr("a read of shard 0"),
+                                           HasSubstr("thread of server 1"))));
+    EXPECT_EQ(Slow(1, WaitStage::kCpu), AllSlow(1));
   }
 }
 

@@ -26,7 +26,7 @@ constexpr size_t kMaxLateValues = 256;
 constexpr std::array kAwaitedTexts = {
     "earlier writes to pass the link or disk of $0",
     "$0 to store earlier writes",
-    "a new replica to catch up",
+    "the new replica at $0 to catch up",
     "a free segment at $0",
     "free space in the pool of $0",
     "a transaction that had lost a conflict on the same key",
@@ -56,24 +56,29 @@ void SlowRequests::OnValueFetched(RequestId write, int64_t took_ns) {
   late_values_.push_back({write, took_ns});
 }
 
-void SlowRequests::OnReply(ShardId shard, WaitingRequest request, RequestId id,
-                           int64_t now_ns) {
-  const bool is_write = request.position.has_value();
-  for (size_t i = 0; is_write && i < late_values_.size(); ++i) {
-    auto& [write, took_ns] = late_values_[i];
+void SlowRequests::OnReply(ShardId shard, WaitingRequest request,
+                           std::optional<RequestId> write, int64_t now_ns) {
+  for (size_t i = 0; write && i < late_values_.size(); ++i) {
+    auto& [id, took_ns] = late_values_[i];
     if (write == id) request.value_ns = std::exchange(took_ns, 0);
   }
   Wait wait = HistoryOf(shard).Longest(request);
   // The read gate has counted a write without effect that has waited there.
-  if (is_write && wait.stage == WaitStage::kLease) return;
+  if (write && wait.stage == WaitStage::kLease) return;
   // Samples are taken between turns, so a request without any has spent its
   // time within a single turn.
-  if (!wait) wait = {WaitStage::kCpu, options_->id};
+  if (!wait) wait = {WaitStage::kCpu};
+  Report(shard, write ? "write" : "read", wait, request.since_ns, now_ns);
+}
+
+void SlowRequests::Report(ShardId shard, const char* kind, Wait wait,
+                          int64_t since_ns, int64_t now_ns) {
+  if (wait.stage == WaitStage::kCpu) wait.server = options_->id;
   if (!Count(wait, 1, now_ns)) return;
-  options_->warn(absl::StrCat(
-      "slow request: a ", is_write ? "write" : "read", " of shard ",
-      shard.value(), " took ", (now_ns - request.since_ns) / 1'000'000,
-      " ms, and waited longest for ", AwaitedText(wait)));
+  options_->warn(
+      absl::StrCat("slow request: a ", kind, " of shard ", shard.value(),
+                   " took ", (now_ns - since_ns) / 1'000'000,
+                   " ms, and waited longest for ", AwaitedText(wait)));
 }
 
 void SlowRequests::OnPause(int64_t late_ns, uint64_t requests, int64_t now_ns) {

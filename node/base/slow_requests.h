@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -39,10 +40,18 @@ class SlowRequests {
 
   // The value of a write has arrived `took_ns` after its request.
   void OnValueFetched(RequestId write, int64_t took_ns);
-  // The request gets its reply now, after kSlowNs or more. Only a write needs
-  // its `id`.
+  // The request gets its reply now, after kSlowNs or more. A read passes no
+  // `write`.
   [[gnu::cold]] void OnReply(ShardId shard, WaitingRequest request,
-                             RequestId id, int64_t now_ns);
+                             std::optional<RequestId> write, int64_t now_ns);
+  // A read has waited for the thread, in a queue that each turn serves only in
+  // part, or for its own value. The shard's samples show neither wait.
+  void OnReadWaited(ShardId shard, WaitStage stage, int64_t since_ns,
+                    int64_t now_ns) {
+    if (now_ns - since_ns >= kSlowNs) [[unlikely]] {
+      Report(shard, "read", {stage}, since_ns, now_ns);
+    }
+  }
   // A turn has begun `late_ns` too late, and so many requests had arrived by
   // then. Nothing tells when each of them arrived.
   void OnPause(int64_t late_ns, uint64_t requests, int64_t now_ns);
@@ -59,6 +68,8 @@ class SlowRequests {
     uint64_t requests = 0;  // of these incidents
   };
 
+  [[gnu::cold]] void Report(ShardId shard, const char* kind, Wait wait,
+                            int64_t since_ns, int64_t now_ns);
   // Returns true if the cause gets a line now.
   bool Count(Wait wait, uint64_t requests, int64_t now_ns);
 

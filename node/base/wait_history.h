@@ -20,7 +20,8 @@ namespace whale::node {
 
 struct WaitingRequest {
   int64_t since_ns = 0;
-  // Of a write: the LSN that must commit, or kMaxLsn while there is none.
+  // The LSN that must commit: of a write, or of the time record that a read
+  // waits for. kMaxLsn while a write has none.
   std::optional<Lsn> position = {};
   int64_t value_ns = 0;  // so much of its time went into fetching its value
 };

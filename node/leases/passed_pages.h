@@ -13,6 +13,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "node/base/runtime.h"
+#include "node/clients/answers.h"
 #include "proto/scan_page.h"
 
 namespace whale::node {
@@ -22,9 +23,12 @@ class PassedPages {
   // With true it makes the page, and with false it refuses the request.
   using Done = absl::AnyInvocable<void(bool)>;
 
+  // `answers` outlives it.
+  explicit PassedPages(const Answers* answers) : answers_(answers) {}
+
   bool empty() const { return pages_.empty(); }
-  void Add(bool is_scan, Done done) {
-    pages_.push_back({is_scan, std::move(done)});
+  void Add(bool is_scan, int64_t now_ns, Done done) {
+    pages_.push_back({is_scan, now_ns, std::move(done)});
   }
   // Makes at least one page, since other shards may spend the bytes of every
   // turn. REQUIRES: !empty().
@@ -46,15 +50,18 @@ class PassedPages {
  private:
   struct Page {
     bool is_scan = false;  // a page of a list takes a whole turn
+    int64_t since_ns = 0;
     Done done;
   };
 
   void FinishFirst(bool may_serve) {
+    answers_->CountIfQueuedLong(pages_.front().since_ns);
     Done done = std::move(pages_.front().done);
     pages_.pop_front();
     done(may_serve);
   }
 
+  const Answers* const answers_;
   std::deque<Page> pages_;  // bounded by the clients' credits
 };
 

@@ -38,6 +38,7 @@ class PrimarySelects {
     wire::BufferGrant buffer = {};  // for a reply that exceeds a message
     std::string key;
     std::string names;
+    int64_t since_ns = 0;  // in `waiting_`
   };
 
   void ServeReleased(Select select);

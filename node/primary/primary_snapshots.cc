@@ -66,7 +66,7 @@ void PrimarySnapshots::Admit(Request request) {
                           : request.names().size())) {
     return Run(std::move(request));
   }
-  waiting_.push_back(std::move(request));
+  waiting_.emplace_back(std::move(request)).since_ns = parts_.runtime->now_ns;
 }
 
 bool PrimarySnapshots::ServeWaiting() {
@@ -93,9 +93,24 @@ bool PrimarySnapshots::ServeWaiting() {
     if (!runtime.select_budget.AdmitsWaiting(this)) break;
     Request request = std::move(*next);
     waiting_.erase(next);
+    CountWait(request);
     Run(std::move(request));
   }
   return is_busy;
+}
+
+bool PrimarySnapshots::awaits_time() const {
+  return std::ranges::any_of(waiting_, [this](const Request& request) {
+    return request.time_record >= parts_.state->committed;
+  });
+}
+
+void PrimarySnapshots::CountWait(const Request& request) const {
+  if (request.time_record) {
+    parts_.answers->CountIfSlow(request.since_ns, request.time_record);
+  } else {
+    parts_.answers->CountIfQueuedLong(request.since_ns);
+  }
 }
 
 void PrimarySnapshots::Run(Request request) {
@@ -216,7 +231,7 @@ void PrimarySnapshots::AwaitTime(Request request) {
   if (!request.time_record)
     return Refuse(request, wire::Result::kUnavailable,
                   wire::Reason::kWindowFull);
-  waiting_.push_back(std::move(request));
+  waiting_.emplace_back(std::move(request)).since_ns = parts_.runtime->now_ns;
 }
 
 bool PrimarySnapshots::HasMemoryFor(const Request& request) {
@@ -292,8 +307,10 @@ void PrimarySnapshots::OnConnectionLost(fabric::ConnectionId connection) {
 }
 
 void PrimarySnapshots::Stop() {
-  for (const Request& request : waiting_)
+  for (const Request& request : waiting_) {
+    CountWait(request);
     Refuse(request, wire::Result::kWrongEpoch);
+  }
   waiting_.clear();
   DropIf([](const Open&) { return true; });
 }

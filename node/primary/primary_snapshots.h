@@ -41,6 +41,7 @@ class PrimarySnapshots {
   int64_t NextDeadlineNs() const {
     return open_.empty() ? INT64_MAX : sweep_at_ns_;
   }
+  bool awaits_time() const;
   void OnConnectionLost(fabric::ConnectionId connection);
   void Stop();
 
@@ -60,6 +61,7 @@ class PrimarySnapshots {
     std::string copy = {};
     // Once this is committed, the shard's time has reached that of the request.
     std::optional<Lsn> time_record = {};
+    int64_t since_ns = 0;  // in `waiting_`
   };
   struct Open {
     std::unique_ptr<replica::Snapshot> snapshot;
@@ -72,6 +74,7 @@ class PrimarySnapshots {
 
   void Admit(Request request);
   [[gnu::noinline]] bool ServeWaiting();
+  void CountWait(const Request& request) const;
   void Run(Request request);
   void BeginOfPrefix(Request request);
   void BeginOfNames(Request request);

@@ -38,7 +38,8 @@ Wait WaitForBackups(const metadata_mcast::CommitTracker& tracker, ServerId self,
 }
 
 Wait WaitOfDeferred(primary::WaitReason reason, const ShardParts& parts,
-                    BackupSpan backups, ServerId least_replicated) {
+                    BackupSpan backups, ServerId least_replicated,
+                    ServerId pacing_learner) {
   const ServerId self = parts.runtime->options.id;
   const logstore::Log& log = parts.state->log;
   const uint64_t next = log.SegmentOf(log.end()) + 1;
@@ -48,7 +49,7 @@ Wait WaitOfDeferred(primary::WaitReason reason, const ShardParts& parts,
     case primary::WaitReason::kWindow:
       return {WaitStage::kWindow, least_replicated};
     case primary::WaitReason::kLearner:
-      return {WaitStage::kLearner};
+      return {WaitStage::kLearner, pacing_learner};
     case primary::WaitReason::kSegment:
       return {WaitStage::kSegment, FirstBackupOr(self, backups, [&](size_t b) {
                 return log.HasSegment(next) && !backups[b].HasSegment(next);
@@ -67,7 +68,7 @@ Wait WaitOfDeferred(primary::WaitReason reason, const ShardParts& parts,
 
 ShardWaits WaitsOfWrites(const ShardParts& parts, const PrimaryWrites& writes,
                          BackupSpan backups, bool waits_for_own_disk,
-                         bool relays) {
+                         bool relays, ServerId pacing_learner) {
   const ServerId self = parts.runtime->options.id;
   const primary::Committer& committer = writes.committer();
   ShardWaits waits{.end = parts.state->log.end(),
@@ -94,7 +95,7 @@ ShardWaits WaitsOfWrites(const ShardParts& parts, const PrimaryWrites& writes,
   if (writes.ordering().has_deferred()) {
     waits.unordered = WaitOfDeferred(
         writes.ordering().waits_for().value_or(primary::WaitReason::kSpace),
-        parts, backups, least_replicated);
+        parts, backups, least_replicated, pacing_learner);
   } else if (writes.gate().has_waiting()) {
     // With nothing in flight, writes wait at the gate only for their turn.
     waits.unordered = waits.commit

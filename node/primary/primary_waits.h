@@ -13,7 +13,8 @@ namespace whale::node {
 // Fills all but ShardWaits::read.
 ShardWaits WaitsOfWrites(const ShardParts& parts, const PrimaryWrites& writes,
                          std::span<const BackupChannel> backups,
-                         bool waits_for_own_disk, bool relays);
+                         bool waits_for_own_disk, bool relays,
+                         ServerId pacing_learner);
 
 }  // namespace whale::node
 
