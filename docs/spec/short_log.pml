@@ -5,10 +5,12 @@
    records, each small (by value to all) or large (metadata to the chain). One
    epoch runs to any point. Then each replica continues, restarts or stays
    away; up to SHORTENED of the restarted logs are corrupt or old; and one cut is
-   made. All records are puts of one key, and the operator keeps its previous
-   value if the newest is missing ("Previous values"). With VOLATILE cells, a
-   cell in the pool claims the log only up to its last large record. Every other
-   #ifdef is a rule broken on purpose. */
+   made. With GAP, one more log may have a corrupt record below its durable floor.
+   That log keeps its end, and counts once it has repaired itself. A repair that
+   is possible ends within the time limit. All records are puts of one key, and
+   the operator keeps its previous value if the newest is missing ("Previous
+   values"). With VOLATILE cells, a cell in the pool claims the log only up to its
+   last large record. Every other #ifdef is a rule broken on purpose. */
 #define N 3
 #define L 2
 #ifndef SHORTENED
@@ -27,6 +29,8 @@ byte claimed[N]; /* by the newest delivery cell, if the log ends earlier */
 byte shortened;
 byte intact[N];  /* end of the intact records after a corrupt one */
 bit torn, old;
+byte gapped = N; /* the log with a gap, which is `away` until its repair; N: none */
+byte gap;        /* its corrupt record */
 /* Versions count from 0, which all replicas have; record i writes i + 1. */
 byte cleaned;    /* the chain backup has dropped the versions below this */
 byte saved;      /* its durable floor */
@@ -41,6 +45,17 @@ byte r, at, from, least, longest, bound, reach, A;
   (has[r] > (i) && ((r) != 2 || !IN(i, large) || (i) < chained))
 #define SOME_VALUE(i) \
   (!away[0] && VALUE(0, i) || !away[1] && VALUE(1, i) || !away[2] && VALUE(2, i))
+
+#define REPORTS(r) (!away[r] || gapped == (r))
+#define REPAIRABLE (gapped < N && SOME_VALUE(gap))
+#define KEPT_RUNNING(r) (!away[r] && !restarted[r])
+#ifdef CUT_BEFORE_REPAIR
+#define WAITS_FOR_REPAIR false
+#else
+#define WAITS_FOR_REPAIR \
+  (gapped < N && has[gapped] > A && \
+   !KEPT_RUNNING(0) && !KEPT_RUNNING(1) && !KEPT_RUNNING(2))
+#endif
 
 /* Replica r has the value after its corrupt record. */
 #define HIDES(r, i) (has[r] < (i) && (i) < intact[r])
@@ -115,7 +130,16 @@ inline restart() {
   :: r == 2 && (saved > 0 && !VALUE(2, 0) || saved > 1 && !VALUE(2, 1)) ->
      shortened--; away[2] = 1
   :: else
-  fi
+  fi;
+#ifdef GAP
+  if
+  :: gapped == N && !away[r] && has[r] > 0 && durable[r] > 0 ->
+     gapped = r; away[r] = 1;
+     do :: gap + 1 < has[r] && gap + 1 < durable[r] -> gap++ :: break od
+  :: skip
+  fi;
+#endif
+  skip
 }
 
 /* Only the chain backup can have led the cut to a missing value. Another member
@@ -154,7 +178,7 @@ inline cut() {
     fi }
   reach = least;
 #ifndef CLAIM_IGNORED
-  EACH { if :: !away[r] && claimed[r] > reach -> reach = claimed[r] :: else fi }
+  EACH { if :: REPORTS(r) && claimed[r] > reach -> reach = claimed[r] :: else fi }
 #endif
 #ifdef RUN_FROM_SHORTEST
   from = least;
@@ -173,7 +197,7 @@ inline cut() {
   reach = L;
 #endif
 #ifndef PRIMARY_PROVES_NOTHING
-  if :: !away[0] -> reach = L :: else fi;
+  if :: REPORTS(0) -> reach = L :: else fi;
 #endif
   A = (reach < longest -> reach : longest);
   if :: bound < A -> A = bound :: else fi;
@@ -191,13 +215,19 @@ active proctype World() {
     EACH { if :: skip :: away[r] = 1 :: restart() fi }
     if :: away[0] && away[1] && away[2] -> goto done :: else fi;
     cut();
+    if
+    :: WAITS_FOR_REPAIR && REPAIRABLE -> away[gapped] = 0; gapped = N; cut()
+    :: else
+    fi;
+    /* No acknowledged record goes that a repair would have saved. */
+    assert(A >= committed || !REPAIRABLE || A >= has[gapped] || old);
     /* No acknowledged record goes. With more faults, none that a survivor has,
        unless an old copy hides that it was delivered. */
     assert(A >= committed || FAULTY > 1 && (A == longest || old));
     /* A key waits for the operator only if the primary's copy is gone, and a
        second log cannot rule out a commit. */
     for (at : 0 .. L - 1) {
-      assert(at >= A || SOME_VALUE(at) || shortened > 0 ||
+      assert(at >= A || SOME_VALUE(at) || shortened > 0 || gapped < N ||
              (away[0] && (away[1] || torn))) }
     /* With all three present, one corrupt record takes no other value. */
     for (at : 0 .. L - 1) {
