@@ -33,6 +33,7 @@ class TestFabric final : public fabric::Fabric, public fabric::WaitingPackets {
   std::vector<fabric::ConnectionId> sending;       // whose peers' bytes arrive
   std::vector<fabric::ConnectionId> with_packets;  // see HasWaitingPacket
   std::string_view fabric_name = "test";
+  bool are_packets_costly = false;
   std::string lent;  // what Borrow shows of every grant; empty: it refuses
 
   // Takes the oldest request that `connection` posted.
@@ -57,6 +58,7 @@ class TestFabric final : public fabric::Fabric, public fabric::WaitingPackets {
   }
 
   std::string_view name() const override { return fabric_name; }
+  bool has_costly_packets() const override { return are_packets_costly; }
   bool HasWaitingPacket(fabric::ConnectionId connection) const override {
     return std::ranges::contains(with_packets, connection);
   }
