@@ -34,6 +34,7 @@ class SdkStore final : public Store {
   void List(std::string_view prefix, std::string_view cursor,
             ListDone done) override;
   void Pause(Done done) override;
+  uint64_t FreshBits() override { return core().FreshBits(); }
   uint64_t loss_mark() const override { return client_->cluster().loss_mark; }
   bool is_rolled_back() const override { return core().is_rolled_back(); }
 

@@ -1,6 +1,7 @@
 // Two copies of a writer, as from one memory snapshot, in random schedules.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <map>
@@ -68,14 +69,19 @@ class RandomWriter {
     pending_.reset();
   }
   void Finish() { store_.Run(); }
-  // Commits a transaction for each byte, without waiting in between.
+  // Commits a transaction for each byte, without waiting in between. The byte
+  // '-' stands for a discard.
   void CommitEach(const std::string& bytes) {
     for (uint64_t i = 0; i < bytes.size(); ++i) {
-      journal_.value().Write({.offset = i, .bytes = 1, .data = &bytes[i]},
-                             [] {});
+      const char* const data = bytes[i] == '-' ? nullptr : &bytes[i];
+      journal_.value().Write({.offset = i, .bytes = 1, .data = data}, [] {});
       journal_.value().Commit();
     }
-    store_.Run();
+  }
+  // Runs so many requests, and returns how many are then in flight.
+  uint64_t InFlightAfter(uint64_t steps) {
+    for (uint64_t i = 0; i < steps; ++i) EXPECT_TRUE(store_.Step());
+    return store_.in_flight();
   }
   std::string ReadAll() {
     std::string image(kBytes, '?');
@@ -86,6 +92,7 @@ class RandomWriter {
     return image;
   }
   const absl::Status& status() const { return access_.status(); }
+  const absl::Status& obstacle() const { return access_.obstacle(); }
 
  private:
   void Commit(Prng& random) {
@@ -108,20 +115,56 @@ class RandomWriter {
   bool is_folding_ = false;
 };
 
-TEST(VolumeCopies, NoRecordOfTheLoserLandsAfterThoseOfTheWinner) {
+// Two copies of an idle writer commit in turn. Returns what the next open finds
+// in the first four bytes, which were "0123" at the snapshot.
+std::string AfterCopiesCommit(const std::string& winner,
+                              const std::string& loser) {
   MemoryCluster cluster;
   std::array<std::unique_ptr<RandomWriter>, 2> copies;
   for (auto& copy : copies) {
     cluster = {};
     copy = std::make_unique<RandomWriter>(&cluster, 1);
     copy->Finish();
+    copy->CommitEach("0123");
+    copy->Finish();
   }
-  copies[0]->CommitEach("a");
-  copies[1]->CommitEach("xyz");
+  copies[0]->CommitEach(winner);
+  copies[0]->Finish();
+  copies[1]->CommitEach(loser);
+  copies[1]->Finish();
   EXPECT_TRUE(absl::IsAborted(copies[1]->status()));
   RandomWriter next(&cluster, 2);
   next.Finish();
-  EXPECT_EQ(next.ReadAll().substr(0, 3), std::string("a\0\0", 3));
+  std::string found = next.ReadAll().substr(0, 4);
+  std::ranges::replace(found, '\0', '-');
+  return found;
+}
+
+TEST(VolumeCopies, NoRecordOfTheLoserLandsAfterThoseOfTheWinner) {
+  EXPECT_EQ(AfterCopiesCommit("a", "xyz"), "a123");
+}
+
+TEST(VolumeCopies, SameFirstWriteHasOneWinner) {
+  EXPECT_EQ(AfterCopiesCommit("ab", "ayz"), "ab23");
+}
+
+TEST(VolumeCopies, SameFirstDiscardsHaveOneWinner) {
+  EXPECT_EQ(AfterCopiesCommit("-b", "-yz"), "-b23");
+  EXPECT_EQ(AfterCopiesCommit("--c", "--yz"), "--c3");
+}
+
+TEST(VolumeCopies, BurstWaitsOnlyForItsFreshBits) {
+  MemoryCluster cluster;
+  RandomWriter writer(&cluster, 1);
+  writer.Finish();
+  writer.CommitEach("abcde");
+  EXPECT_EQ(writer.InFlightAfter(1), 4U);
+  writer.Finish();
+  cluster.is_full = true;
+  writer.CommitEach("-----");
+  EXPECT_EQ(writer.InFlightAfter(2), 4U);
+  EXPECT_EQ(writer.InFlightAfter(4), 0U);
+  EXPECT_EQ(writer.obstacle(), absl::OkStatus());
 }
 
 TEST(VolumeCopies, NoAcknowledgedTransactionIsLost) {

@@ -95,6 +95,8 @@ class Journal {
   uint64_t acknowledged() const { return acknowledged_; }
   uint64_t stored() const { return stored_; }
   uint64_t committed() const { return committed_; }
+  // Of the newest record.
+  uint64_t last() const { return folded_ + entries_.size(); }
   uint64_t transaction_bytes() const { return transaction_bytes_; }
   // Of the records in memory.
   uint64_t unfolded_bytes() const { return record_bytes_ + open_.bytes(); }
@@ -107,6 +109,8 @@ class Journal {
   };
 
   void CloseRecord(RecordKind kind);
+  void AddFreshBits();
+  void Append(RecordBuilder* builder, RecordKind kind);
   void KeepMemoryOf(const RecordPtr& record);
   void SendRecords();
   void OnStored(uint64_t number, uint64_t version);
@@ -116,8 +120,6 @@ class Journal {
   uint64_t& VersionOfSlot(uint64_t number) {
     return slot_versions_[number % slot_versions_.size()];
   }
-  // Of the newest record.
-  uint64_t last() const { return folded_ + entries_.size(); }
 
   Access* const access_;
   const uint64_t volume_bytes_;
@@ -138,7 +140,9 @@ class Journal {
   uint64_t stored_;  // with all before it
   uint64_t sent_;
   uint64_t committed_;
-  uint64_t alone_ = 0;  // later ones are sent only once this one is stored
+  // Until this record is stored, only one is in flight. It is the first with
+  // fresh bits since the writer was idle, or kNoRecord while there is none.
+  uint64_t alone_ = 0;
 
   uint64_t record_bytes_ = 0;     // of `entries_`
   uint64_t committed_bytes_ = 0;  // the part of them up to `committed_`

@@ -61,6 +61,7 @@ class LazyStore final : public Store {
     });
   }
   void Pause(Done done) override { requests_.push_back(std::move(done)); }
+  uint64_t FreshBits() override { return random_->Next(); }
   uint64_t loss_mark() const override { return 0; }
 
   bool RunOne() {

@@ -19,6 +19,7 @@ namespace whale::volume {
 struct MemoryCluster {
   std::map<std::string, Stored> keys;
   uint64_t last_version = 0;
+  uint64_t last_bits = 0;
   uint64_t loss_mark = 0;
   size_t max_listed_keys = 100;
   bool is_full = false;     // only puts that add nothing succeed
@@ -50,6 +51,7 @@ class MemoryStore final : public Store {
          done = std::move(done)]() mutable { done(ListFrom(prefix, cursor)); });
   }
   void Pause(Done done) override { paused_.push_back(std::move(done)); }
+  uint64_t FreshBits() override { return ++cluster_->last_bits; }
   uint64_t loss_mark() const override { return cluster_->loss_mark; }
 
   // Runs the oldest request. Returns false if there is none.
@@ -67,6 +69,7 @@ class MemoryStore final : public Store {
     }
   }
   uint64_t requests() const { return requests_; }
+  uint64_t in_flight() const { return queue_.size(); }
 
  private:
   void Add(Done request) {

@@ -62,7 +62,9 @@ std::vector<Piece> Joined(const std::vector<Piece>& pieces, uint64_t max_gap) {
 // At most `max_ranges` ranges that cover the record's pieces, and little else.
 std::vector<Piece> RangesOf(const Record& record, size_t max_ranges) {
   std::vector<Piece> pieces;
-  record.ForEachPiece([&](const Piece& piece) { pieces.push_back(piece); });
+  record.ForEachPiece([&](const Piece& piece) {
+    if (piece.bytes > 0) pieces.push_back(piece);
+  });
   std::sort(pieces.begin(), pieces.end(),
             [](const Piece& a, const Piece& b) { return a.offset < b.offset; });
   std::vector<Piece> ranges = Joined(pieces, 0);
@@ -176,7 +178,7 @@ void RecordBuilder::Add(const Piece& piece, bool is_loan) {
   const bool has_no_data = piece.data == nullptr;
   const bool follows_loan =
       !loans_.empty() && loans_.back().piece + 1 == entries_.size();
-  if (entries_.empty() || is_loan || follows_loan ||
+  if (entries_.empty() || is_loan || follows_loan || piece.bytes == 0 ||
       (entries_.back().has_no_data != 0) != has_no_data ||
       entries_.back().offset + entries_.back().bytes != piece.offset) {
     entries_.push_back({.offset = piece.offset, .has_no_data = has_no_data});

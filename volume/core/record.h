@@ -92,7 +92,10 @@ class RecordBuilder {
  public:
   // Copies the data, unless it `is_loan`.
   void Add(const Piece& piece, bool is_loan = false);
-  void Reserve(uint64_t bytes) { value_.reserve(sizeof(RecordHeader) + bytes); }
+  // Leaves space for one more entry, which the journal may add at the end.
+  void Reserve(uint64_t bytes) {
+    value_.reserve(sizeof(RecordHeader) + bytes + sizeof(PieceEntry));
+  }
   // Builds the next record in this memory. REQUIRES: empty().
   void Reuse(std::string buffer) {
     value_ = std::move(buffer);

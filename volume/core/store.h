@@ -73,6 +73,8 @@ class Store {
   }
   // Runs `done` after a pause, so that retries do not flood the cluster.
   virtual void Pause(Done done) = 0;
+  // Random bits that differ between copies of this process.
+  virtual uint64_t FreshBits() = 0;
   // As ClusterInfo::loss_mark.
   virtual uint64_t loss_mark() const = 0;
   // The cluster was put back to a state without something that this store has
