@@ -60,9 +60,10 @@ class ClientNode final : public client::MapSource {
   }
   void Resume() { stepper_->Resume(); }
   void Wake() { stepper_->Wake(); }
-  bool has_ticket() const { return !ticket_.ticket().empty(); }
+  // It has a ticket, and its cluster's version tells copies apart.
+  bool can_be_copied() const;
   // As if this new node had resumed from a memory snapshot of `original`.
-  // REQUIRES: the original has a map and a ticket.
+  // REQUIRES: original.can_be_copied().
   void BecomeCopyOf(const ClientNode& original);
 
   void RequestMap(uint64_t known_version) override;

@@ -7,6 +7,7 @@
 #include "common/rare_branch.h"
 #include "proto/listed_type.h"
 #include "sim/bank.h"
+#include "sim/failover/holder_copies.h"
 #include "sim/network/page_timeout.h"
 #include "sim/updater.h"
 
@@ -73,7 +74,7 @@ void Lister::TakePage(int64_t asked, const client::OperationResult& result) {
   }
   const int64_t now = workload_->Stamp();
   client::ForEachEntry(result.value, [&](const client::ListedEntry& entry) {
-    if (Bank::Owns(entry.key)) return;
+    if (Bank::Owns(entry.key) || HolderCopies::Owns(entry.key)) return;
     if (!HasRightType(entry)) {
       wrong_type_ = absl::StrCat("key ", NameOfKey(entry.key),
                                  " was listed with a wrong type, in the flags ",

@@ -24,6 +24,7 @@
 #include "sim/failover/absent_member.h"
 #include "sim/failover/client_copies.h"
 #include "sim/failover/false_alarms.h"
+#include "sim/failover/holder_copies.h"
 #include "sim/failover/paused_hosts.h"
 #include "sim/final_operations.h"
 #include "sim/follower.h"
@@ -88,6 +89,7 @@ class Run {
     paused_hosts_ =
         std::make_unique<PausedHosts>(cluster_.get(), workload_.get(), seed);
     copies_ = std::make_unique<ClientCopies>(&world_, workload_.get(), seed);
+    holders_ = std::make_unique<HolderCopies>(cluster_.get(), seed);
     lister_ = std::make_unique<Lister>(cluster_.get(), workload_.get(),
                                        &history_, seed);
     follower_ = std::make_unique<Follower>(cluster_.get(), workload_.get(),
@@ -181,6 +183,7 @@ class Run {
   std::unique_ptr<PausedHosts> paused_hosts_;
   std::unique_ptr<Reorderer> reorderer_;
   std::unique_ptr<ClientCopies> copies_;
+  std::unique_ptr<HolderCopies> holders_;
   std::unique_ptr<Resizer> resizer_;
   std::unique_ptr<Routes> routes_;
   std::unique_ptr<SecondFaults> second_faults_;
@@ -446,7 +449,10 @@ bool Run::Safety() {
   if (options_.pauses_hosts) paused_hosts_->Start(options_.first_aim);
   if (options_.reorders_chains) reorderer_->Start();
   if (options_.resizes_from > 0) resizer_->Start(options_.resizes_from);
-  if (options_.copies_clients) copies_->Start(options_.safety_ns);
+  if (options_.copies_clients) {
+    copies_->Start(options_.safety_ns);
+    holders_->Start(options_.safety_ns);
+  }
   if (options_.with_lister) lister_->Start();
   if (scanner_ != nullptr) scanner_->Start();
   if (options_.with_follower) follower_->Start();
@@ -474,6 +480,7 @@ bool Run::Heal() {
   workload_->Stop();
   updater_->Stop();
   copies_->Stop();
+  holders_->Stop();
   if (bank_ != nullptr) bank_->Stop();
   if (splitter_ != nullptr) splitter_->Stop();
   if (bulk_writer_ != nullptr) bulk_writer_->Stop();
@@ -650,6 +657,10 @@ bool Run::Check() {
         updater_->keys(),
         cluster_->store().changes().lacking > lacking_by_tears_);
     if (!updates.ok()) return Fails(Result::kSafety, updates.problem);
+  }
+  if (operator_->given_up() == 0 && !lost_power && !options_.cluster.evicts) {
+    const checkers::Verdict holders = holders_->Check();
+    if (!holders.ok()) return Fails(Result::kSafety, holders.problem);
   }
   // Eviction takes the keys of a batch one by one.
   if (bank_ != nullptr && !options_.cluster.evicts) {

@@ -4,7 +4,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/rare_branch.h"
-#include "common/version.h"
 
 namespace whale::sim {
 namespace {
@@ -29,10 +28,7 @@ void ClientCopies::TakeSnapshot() {
                               ? copies_[random_.Below(copies_.size())]
                               : random_.Below(workload_->client_count());
   ClientNode& original = workload_->client(position);
-  if (!original.has_ticket() ||
-      original.core()->map().cluster_version() < kVersion22) {
-    return;
-  }
+  if (!original.can_be_copied()) return;
   RareBranch<"client: is copied">();
   world_->Trace(absl::StrCat("node ", original.node(), " is copied"));
   const size_t key = random_.Below(workload_->keys().size());

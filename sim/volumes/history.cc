@@ -1,16 +1,29 @@
 #include "sim/volumes/history.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "absl/strings/str_cat.h"
 
 namespace whale::sim {
 
-void VolumeHistory::Opened(uint64_t generation, std::string image) {
-  if (tenures_.contains(generation)) {
+const VolumeHistory::Series& VolumeHistory::Tenure::Leader() const {
+  return std::ranges::max_element(
+             copies, {},
+             [](const auto& copy) { return copy.second.acknowledged; })
+      ->second;
+}
+
+std::string VolumeHistory::Opened(uint64_t generation, std::string image,
+                                  uint64_t copy) {
+  Tenure& tenure = tenures_[generation];
+  if (tenure.copies.contains(copy)) {
     Complain(absl::StrCat("two writers have generation ", generation));
+  } else if (!tenure.copies.empty()) {
+    image = tenure.Leader().images[0];
   }
-  tenures_[generation].images.push_back(std::move(image));
+  tenure.copies[copy].images.push_back(image);
+  return image;
 }
 
 void VolumeHistory::Importing(uint64_t generation, std::string image) {
@@ -20,16 +33,19 @@ void VolumeHistory::Importing(uint64_t generation, std::string image) {
 }
 
 VolumeHistory::Position VolumeHistory::Committed(uint64_t generation,
-                                                 std::string image) {
+                                                 std::string image,
+                                                 uint64_t copy) {
   ++commits_;
-  std::vector<std::string>& images = tenures_[generation].images;
+  std::vector<std::string>& images =
+      tenures_.at(generation).copies.at(copy).images;
   images.push_back(std::move(image));
   return {generation, images.size() - 1};
 }
 
-void VolumeHistory::Acknowledged(Position position) {
+void VolumeHistory::Acknowledged(Position position, uint64_t copy) {
   ++acknowledgements_;
-  size_t& acknowledged = tenures_[position.first].acknowledged;
+  size_t& acknowledged =
+      tenures_.at(position.first).copies.at(copy).acknowledged;
   acknowledged = std::max(acknowledged, position.second);
   newest_ = std::max(newest_, position);
 }
@@ -46,7 +62,7 @@ bool VolumeHistory::Continues(Position min, const std::string& image,
                               States* states) {
   while (!states->empty() && states->rbegin()->first >= min) {
     if (*states->rbegin()->second == image) return true;
-    states->erase(states->rbegin()->first);
+    states->erase(std::prev(states->end()));
   }
   return false;
 }
@@ -56,17 +72,29 @@ std::string VolumeHistory::Check() const {
   States states;
   Position min;  // the volume is never older than this
   for (const auto& [generation, tenure] : tenures_) {
-    if (!tenure.is_import && !Continues(min, tenure.images[0], &states)) {
+    const Series& leader = tenure.Leader();
+    if (!tenure.is_import && !Continues(min, leader.images[0], &states)) {
       return absl::StrCat("writer ", generation,
                           " finds a volume that is torn, or is missing "
                           "transaction ",
                           min.second, " of writer ", min.first);
     }
-    for (size_t i = tenure.is_import ? 1 : 0; i < tenure.images.size(); ++i) {
-      states[{generation, i}] = &tenure.images[i];
+    for (const auto& [number, copy] : tenure.copies) {
+      const auto common = static_cast<size_t>(
+          std::ranges::mismatch(copy.images, leader.images).in1 -
+          copy.images.begin());
+      if (common <= copy.acknowledged) {
+        return absl::StrCat("two copies of writer ", generation,
+                            " have each had their own transaction ", common,
+                            " acknowledged");
+      }
+      if (common <= leader.acknowledged) continue;  // this copy has lost
+      for (size_t i = tenure.is_import ? 1 : 0; i < copy.images.size(); ++i) {
+        states.emplace(Position{generation, i}, &copy.images[i]);
+      }
     }
-    if (!tenure.is_import || tenure.acknowledged > 0) {
-      min = {generation, tenure.acknowledged};
+    if (!tenure.is_import || leader.acknowledged > 0) {
+      min = {generation, leader.acknowledged};
     }
   }
   for (const auto& exported : exports_) {

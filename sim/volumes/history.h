@@ -1,7 +1,9 @@
 // What the writers and exports of one volume saw, and whether that is a single
 // series of atomic transactions that has all acknowledged ones.
 //
-// It knows only images of the volume, and nothing of the protocol.
+// It knows only images of the volume, and nothing of the protocol. A writer may
+// be copied by a memory snapshot. Each copy then reports its whole past under
+// its own number, and the series must be that of a single copy.
 //
 // Thread-safety: none.
 #ifndef WHALE_SIM_VOLUMES_HISTORY_H_
@@ -21,13 +23,15 @@ class VolumeHistory {
   // A generation, and how many of its transactions.
   using Position = std::pair<uint64_t, size_t>;
 
-  // A writer has opened the volume, and read all of it.
-  void Opened(uint64_t generation, std::string image);
+  // A writer has opened the volume, and read all of it. A slower copy may have
+  // read the writes of a faster one, so it must continue with the returned
+  // image, which the first copy has read.
+  std::string Opened(uint64_t generation, std::string image, uint64_t copy = 0);
   // An import is about to publish this image: its first transaction.
   void Importing(uint64_t generation, std::string image);
   // The image after the writer's next transaction. Returns its position.
-  Position Committed(uint64_t generation, std::string image);
-  void Acknowledged(Position position);
+  Position Committed(uint64_t generation, std::string image, uint64_t copy = 0);
+  void Acknowledged(Position position, uint64_t copy = 0);
   // An export that began when `min` was the newest acknowledged position.
   void Exported(Position min, std::string image);
   // A violation that a process has noticed by itself.
@@ -42,13 +46,19 @@ class VolumeHistory {
   std::string Check() const;
 
  private:
-  struct Tenure {
-    bool is_import = false;
+  struct Series {
     // By the number of transactions. An import has no first one.
     std::vector<std::string> images;
     size_t acknowledged = 0;
   };
-  using States = std::map<Position, const std::string*>;
+  struct Tenure {
+    // The copy with the most acknowledged transactions.
+    const Series& Leader() const;
+
+    bool is_import = false;
+    std::map<uint64_t, Series> copies;
+  };
+  using States = std::multimap<Position, const std::string*>;
 
   // Drops the states that the next writer shows not to have happened.
   static bool Continues(Position min, const std::string& image, States* states);

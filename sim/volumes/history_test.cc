@@ -46,6 +46,30 @@ TEST(VolumeHistory, ExportHasOnlyWhatHasHappened) {
   }
 }
 
+// Copy 1 of writer 2 has committed "x" and "y" after "b".
+VolumeHistory TwoCopies() {
+  VolumeHistory history = ThreeCommits();
+  history.Opened(2, "a", /*copy=*/1);
+  for (const char* image : {"b", "x", "y"}) history.Committed(2, image, 1);
+  return history;
+}
+
+TEST(VolumeHistory, CopyCountsUntilAnotherOneIsAcknowledged) {
+  VolumeHistory history = TwoCopies();
+  history.Opened(3, "y");
+  EXPECT_EQ(history.Check(), "");
+  history.Acknowledged({2, 2});
+  EXPECT_THAT(history.Check(), HasSubstr("transaction 2 of writer 2"));
+}
+
+TEST(VolumeHistory, OnlyOneCopyIsAcknowledged) {
+  VolumeHistory history = TwoCopies();
+  history.Acknowledged({2, 2}, /*copy=*/1);
+  EXPECT_EQ(history.Check(), "");
+  history.Acknowledged({2, 2});
+  EXPECT_THAT(history.Check(), HasSubstr("two copies of writer 2"));
+}
+
 TEST(VolumeHistory, ImportCountsOnceItIsAcknowledged) {
   VolumeHistory history = ThreeCommits();
   history.Importing(3, "e");

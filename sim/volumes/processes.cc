@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "common/check.h"
 #include "common/rare_branch.h"
 #include "volume/core/exporter.h"
 #include "volume/core/journal.h"
@@ -18,6 +19,10 @@ namespace whale::sim {
 namespace {
 
 using volume::Piece;
+
+uint64_t DrawSeed(const VolumeStage& stage) {
+  return stage.cluster->world().random().Next();
+}
 
 std::string NonzeroBytes(Prng& random, uint64_t count) {
   std::string bytes(count, '\0');
@@ -36,11 +41,12 @@ void ApplyPiece(const Piece& piece, std::string* image) {
 // A process that takes the volume over.
 class OwnerProcess : public VolumeProcess {
  public:
-  OwnerProcess(const VolumeStage& stage, bool may_leave_records)
-      : VolumeProcess(stage),
+  OwnerProcess(const VolumeStage& stage, uint64_t seed, bool is_copy,
+               bool may_leave_records)
+      : VolumeProcess(stage, seed, is_copy),
         takeover_(
             &access_, &folder_,
-            {.writer = random().Next(),
+            {.writer = random_.Next(),
              .admit = [](const volume::Found& found) { return found.loss; },
              .may_leave_records = may_leave_records}) {}
 
@@ -51,8 +57,14 @@ class OwnerProcess : public VolumeProcess {
 
 class WriterProcess final : public OwnerProcess {
  public:
-  explicit WriterProcess(const VolumeStage& stage)
-      : OwnerProcess(stage, /*may_leave_records=*/true) {
+  // A copy has its original's `seed`, and makes so many of the same writes.
+  WriterProcess(const VolumeStage& stage, uint64_t seed,
+                std::optional<uint64_t> same_writes)
+      : OwnerProcess(stage, seed, /*is_copy=*/same_writes.has_value(),
+                     /*may_leave_records=*/true),
+        seed_(seed),
+        same_writes_(same_writes),
+        contents_(random_.Next()) {
     store_.set_on_step([this] { Notice(); });
     takeover_.Run([this] {
       journal_.emplace(&access_, folder_.head(), takeover_.slot_versions(),
@@ -62,49 +74,72 @@ class WriterProcess final : public OwnerProcess {
     });
   }
 
+  std::unique_ptr<VolumeProcess> Copy() override {
+    WHALE_CHECK(!has_copies_);
+    if (!status().ok() || !store_.can_be_copied() || !IsIdle()) return nullptr;
+    has_copies_ = true;
+    // Copies of a program often begin with the same writes.
+    auto copy = std::make_unique<WriterProcess>(
+        stage_, seed_, writes_ + stage_.cluster->world().random().Below(3));
+    copy->store_.BecomeCopyOf(store_);
+    return copy;
+  }
+
  private:
   struct Commit {
     uint64_t number;
     VolumeHistory::Position position;
   };
 
+  bool IsIdle() const {
+    if (journal_) return journal_->stored() == journal_->last();
+    // An open writes the head, and then the seal. Only a full ring is folded in
+    // between, and the seal's slot is then known.
+    const std::string& key = store_.last_written_key();
+    return !key.empty() && key != stage_.layout.HeadKey();
+  }
+
   void Act() {
     if (!status().ok()) return;
-    store_.After(stage_.cluster->world().Between(1, stage_.think_ns),
-                 [this] { Act(); });
+    const bool is_burst = random_.Chance(0.25);
+    store_.After(
+        is_burst ? 1 : 1 + static_cast<int64_t>(random_.Below(stage_.think_ns)),
+        [this] { Act(); });
     if (!is_folding_ && journal_->can_fold() &&
-        (journal_->should_fold() || random().Chance(0.05))) {
+        (journal_->should_fold() || random_.Chance(0.05))) {
       StartFold();
     }
     if (reader_ != nullptr || journal_->is_full()) return;
-    if (random().Chance(0.05)) {
-      const uint64_t offset = random().Below(stage_.volume_bytes);
-      StartRead(offset, 1 + random().Below(stage_.volume_bytes - offset));
+    if (random_.Chance(0.05)) {
+      const uint64_t offset = random_.Below(stage_.volume_bytes);
+      StartRead(offset, 1 + random_.Below(stage_.volume_bytes - offset));
       return;
     }
     const bool has_written = Write();
-    if ((has_written && random().Chance(0.4)) ||
+    if ((has_written && contents_.Chance(0.4)) ||
         journal_->transaction_bytes() == 0)
       return;
-    commits_.push_back({journal_->Commit(), stage_.history->Committed(
-                                                access_.generation(), image_)});
+    commits_.push_back(
+        {journal_->Commit(),
+         stage_.history->Committed(access_.generation(), image_, copy_)});
   }
 
   // Returns false if the transaction has no space.
   bool Write() {
+    if (writes_++ == same_writes_) contents_ = Prng(~seed_);
     const uint64_t page_bytes = stage_.layout.page_bytes;
-    const bool undoes = random().Chance(0.2);
+    const bool undoes = contents_.Chance(0.2);
     if (!undoes) {
-      const bool is_aligned = random().Chance(0.4);
-      range_.offset = random().Below(stage_.volume_bytes);
+      const bool is_aligned = contents_.Chance(0.4);
+      range_.offset = contents_.Below(stage_.volume_bytes);
       if (is_aligned) range_.offset -= range_.offset % page_bytes;
-      range_.bytes =
-          std::min(is_aligned ? page_bytes : 1 + random().Below(3 * page_bytes),
-                   stage_.volume_bytes - range_.offset);
+      range_.bytes = std::min(
+          is_aligned ? page_bytes : 1 + contents_.Below(3 * page_bytes),
+          stage_.volume_bytes - range_.offset);
     }
-    const std::string bytes = NonzeroBytes(random(), range_.bytes);
+    const std::string bytes = NonzeroBytes(contents_, range_.bytes);
     Piece piece = range_;
-    if (!undoes && random().Chance(0.9)) piece.data = bytes.data();
+    if (!undoes && contents_.Chance(0.9)) piece.data = bytes.data();
     if (!journal_->CheckWrite(piece).ok()) return false;
     journal_->Write(piece, [] {});
     ApplyPiece(piece, &image_);
@@ -130,22 +165,30 @@ class WriterProcess final : public OwnerProcess {
   void Notice() {
     std::erase_if(commits_, [this](const Commit& commit) {
       if (!journal_->IsAcknowledged(commit.number)) return false;
-      stage_.history->Acknowledged(commit.position);
+      stage_.history->Acknowledged(commit.position, copy_);
       has_succeeded_ = true;
       return true;
     });
     if (reader_ == nullptr || !reader_->result()) return;
     reader_ = nullptr;
     if (image_.empty()) {
-      image_ = buffer_;
-      stage_.history->Opened(access_.generation(), image_);
-    } else if (image_.compare(read_offset_, buffer_.size(), buffer_) != 0) {
+      image_ = stage_.history->Opened(access_.generation(), buffer_, copy_);
+      return;
+    }
+    // A copy that has lost may read the winner's pages until it notices.
+    if (!has_copies_ &&
+        image_.compare(read_offset_, buffer_.size(), buffer_) != 0) {
       stage_.history->Complain(
           absl::StrCat("writer ", access_.generation(),
                        " reads other bytes than it has written"));
     }
   }
 
+  const uint64_t seed_;
+  const std::optional<uint64_t> same_writes_;
+  const uint64_t copy_ = same_writes_ ? 1 : 0;  // its number in the history
+  Prng contents_;  // draws the writes, whatever their timing is
+  uint64_t writes_ = 0;
   std::optional<volume::Journal> journal_;
   std::string image_;  // with the open transaction; empty until it is read
   Piece range_;        // of the last write
@@ -159,7 +202,8 @@ class WriterProcess final : public OwnerProcess {
 class ImportProcess final : public OwnerProcess {
  public:
   explicit ImportProcess(const VolumeStage& stage)
-      : OwnerProcess(stage, /*may_leave_records=*/false) {
+      : OwnerProcess(stage, DrawSeed(stage), /*is_copy=*/false,
+                     /*may_leave_records=*/false) {
     takeover_.Run([this] { WritePages(); });
   }
 
@@ -169,8 +213,8 @@ class ImportProcess final : public OwnerProcess {
     image_.assign(stage_.volume_bytes, '\0');
     // The last page may be incomplete, and stays zeros.
     for (uint64_t page = 0; page < image_.size() / page_bytes; ++page) {
-      if (page > 0 && random().Chance(0.8)) continue;
-      const std::string bytes = NonzeroBytes(random(), page_bytes);
+      if (page > 0 && random_.Chance(0.8)) continue;
+      const std::string bytes = NonzeroBytes(random_, page_bytes);
       image_.replace(page * page_bytes, page_bytes, bytes);
       ++in_flight_;
       volume::WriteNewPage(&access_, page, bytes, [this] {
@@ -195,7 +239,8 @@ class ImportProcess final : public OwnerProcess {
 
 class ExportProcess final : public VolumeProcess, volume::Exporter::Target {
  public:
-  explicit ExportProcess(const VolumeStage& stage) : VolumeProcess(stage) {
+  explicit ExportProcess(const VolumeStage& stage)
+      : VolumeProcess(stage, DrawSeed(stage)) {
     exporter_.Run([this, min = stage_.history->newest_acknowledged()] {
       stage_.history->Exported(min, image_);
       has_succeeded_ = true;
@@ -220,7 +265,7 @@ class ExportProcess final : public VolumeProcess, volume::Exporter::Target {
 }  // namespace
 
 std::unique_ptr<VolumeProcess> StartVolumeWriter(const VolumeStage& stage) {
-  return std::make_unique<WriterProcess>(stage);
+  return std::make_unique<WriterProcess>(stage, DrawSeed(stage), std::nullopt);
 }
 
 std::unique_ptr<VolumeProcess> StartVolumeImport(const VolumeStage& stage) {

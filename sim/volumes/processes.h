@@ -28,11 +28,20 @@ struct VolumeStage {
 
 class VolumeProcess {
  public:
-  explicit VolumeProcess(const VolumeStage& stage)
+  // All its choices follow from `seed` and from the steps of its store.
+  VolumeProcess(const VolumeStage& stage, uint64_t seed, bool is_copy = false)
       : stage_(stage),
-        store_(stage.cluster, stage.store),
-        access_(&store_, stage.layout) {}
+        random_(seed),
+        store_(stage.cluster, stage.store, seed, is_copy),
+        access_(&store_, stage.layout),
+        has_copies_(is_copy) {}
   virtual ~VolumeProcess() = default;
+
+  // Returns a copy, as from a memory snapshot. Returns null unless this is a
+  // writer that has sealed the journal, and has no record in flight.
+  // REQUIRES: !has_copies().
+  virtual std::unique_ptr<VolumeProcess> Copy() { return nullptr; }
+  bool has_copies() const { return has_copies_; }
 
   LateStore& store() { return store_; }
   // It has had a transaction acknowledged, or has finished its copy.
@@ -40,11 +49,11 @@ class VolumeProcess {
   const absl::Status& status() const { return access_.status(); }
 
  protected:
-  Prng& random() { return stage_.cluster->world().random(); }
-
   const VolumeStage stage_;
+  Prng random_;
   LateStore store_;
   volume::Access access_;
+  bool has_copies_;
   bool has_succeeded_ = false;
 };
 

@@ -24,6 +24,10 @@ constexpr int64_t kVolumeFaultsNs = 1200 * kMillisecond;
 constexpr int64_t kVolumePatienceNs = 60 * kSecond;
 constexpr size_t kMaxOwners = 4;  // at a time
 
+bool CopiesWriters(uint64_t seed) {
+  return Prng(seed ^ 0x777269746572).Chance(0.3);
+}
+
 ClusterSetup DrawVolumeCluster(uint64_t seed, bool syncs_majority) {
   Prng random(seed ^ 0x766f6c756d65);
   ClusterSetup setup;
@@ -81,7 +85,8 @@ class VolumeRun {
  public:
   VolumeRun(uint64_t seed, bool syncs_majority, FILE* trace)
       : world_(seed),
-        cluster_(&world_, DrawVolumeCluster(seed, syncs_majority)) {
+        cluster_(&world_, DrawVolumeCluster(seed, syncs_majority)),
+        copies_writers_(CopiesWriters(seed)) {
     world_.set_trace(trace);
     world_.Trace(DescribeVolumes(seed, syncs_majority));
   }
@@ -91,6 +96,9 @@ class VolumeRun {
  private:
   void Start();
   void ChangeWriter();
+  void AddOwner(std::unique_ptr<VolumeProcess> owner);
+  // Copies the writer of this change, as soon as that is idle.
+  void CopyWriter(uint64_t change);
   void KeepExporting();
   // Ends the process. Only another writer may have ended it before.
   void Retire(std::unique_ptr<VolumeProcess> process);
@@ -101,6 +109,7 @@ class VolumeRun {
 
   World world_;
   Cluster cluster_;
+  const bool copies_writers_;
   // Faults needs one; it never starts.
   checkers::History unused_;
   Workload workload_{&cluster_, {.clients = 0}, &unused_};
@@ -112,6 +121,7 @@ class VolumeRun {
   PoolFiller filler_{&cluster_};
   std::deque<std::unique_ptr<VolumeProcess>> owners_;  // the newest last
   std::unique_ptr<VolumeProcess> export_;
+  uint64_t changes_ = 0;  // of the writer
   bool is_healed_ = false;
 };
 
@@ -168,16 +178,39 @@ void VolumeRun::ChangeWriter() {
     owners_.back()->store().SleepUntil(world_.now_ns() +
                                        world_.Between(0, 200 * kMillisecond));
   }
+  const bool imports = random.Chance(0.1);
+  world_.Trace(imports ? "an import begins" : "a writer opens the volume");
+  AddOwner(imports ? StartVolumeImport(stage_) : StartVolumeWriter(stage_));
+  const int64_t max_ns = Pick<int64_t>(random, {10, 100, 300}) * kMillisecond;
+  world_.After(world_.Between(0, max_ns), [this] { ChangeWriter(); });
+  ++changes_;
+  if (!copies_writers_ || imports) return;
+  // Without a delay, the snapshot comes before the open is complete.
+  world_.After(random.Chance(0.3) ? 0 : world_.Between(0, max_ns / 2),
+               [this, change = changes_] { CopyWriter(change); });
+}
+
+void VolumeRun::AddOwner(std::unique_ptr<VolumeProcess> owner) {
   if (owners_.size() == kMaxOwners) {
     Retire(std::move(owners_.front()));
     owners_.pop_front();
   }
-  const bool imports = random.Chance(0.1);
-  world_.Trace(imports ? "an import begins" : "a writer opens the volume");
-  owners_.push_back(imports ? StartVolumeImport(stage_)
-                            : StartVolumeWriter(stage_));
-  const int64_t max_ns = Pick<int64_t>(random, {10, 100, 300}) * kMillisecond;
-  world_.After(world_.Between(0, max_ns), [this] { ChangeWriter(); });
+  owners_.push_back(std::move(owner));
+}
+
+void VolumeRun::CopyWriter(uint64_t change) {
+  if (is_healed_ || change != changes_) return;
+  std::unique_ptr<VolumeProcess> copy = owners_.back()->Copy();
+  if (copy == nullptr) {
+    world_.After(100 * kMicrosecond, [this, change] { CopyWriter(change); });
+    return;
+  }
+  RareBranch<"volume: a writer is copied">();
+  world_.Trace("the volume's writer is copied");
+  const auto max_pause_ns =
+      Pick<int64_t>(world_.random(), {0, 1, 2, 5}) * stage_.think_ns;
+  copy->store().SleepUntil(world_.now_ns() + world_.Between(0, max_pause_ns));
+  AddOwner(std::move(copy));
 }
 
 void VolumeRun::KeepExporting() {
@@ -194,10 +227,11 @@ void VolumeRun::KeepExporting() {
 void VolumeRun::Retire(std::unique_ptr<VolumeProcess> process) {
   const absl::Status& status = process->status();
   if (absl::IsAborted(status)) RareBranch<"volume: a writer is fenced">();
-  // An export may give up. No writer is copied in these runs.
+  // An export may give up.
   if ((!status.ok() && !absl::IsAborted(status) &&
        !absl::IsUnavailable(status)) ||
-      absl::StrContains(status.message(), "a copy of this process")) {
+      (!process->has_copies() &&
+       absl::StrContains(status.message(), "a copy of this process"))) {
     history_.Complain(status.ToString());
   }
 }
@@ -239,7 +273,9 @@ std::string VolumeRun::Finish() {
 }  // namespace
 
 std::string DescribeVolumes(uint64_t seed, bool syncs_majority) {
-  return "a volume;" + SettingsText(DrawVolumeCluster(seed, syncs_majority));
+  return absl::StrCat("a volume;",
+                      SettingsText(DrawVolumeCluster(seed, syncs_majority)),
+                      CopiesWriters(seed) ? " copy-writers" : "");
 }
 
 Report RunVolumeScenario(uint64_t seed, bool syncs_majority, FILE* trace) {
