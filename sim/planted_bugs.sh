@@ -36,6 +36,9 @@ find_by_test() { # bug program filter
 find_by_seeds() { # bug count flags...
   local output seed
   [[ $2 -le 20 ]] || missed "$1" "a bug that needs more than 20 seeds needs a test"
+  # With some bugs a client collects replies for ever. The simulator then crashes at this
+  # limit and names the seed, before the machine runs out of memory.
+  ulimit -v $((2 << 20))
   if output=$(WHALE_PLANTED_BUG=$1 "$sim" --seeds 1..1000000 --count "${@:2}" 2>&1); then
     missed "$1" "$2 seeds pass"
   fi
