@@ -10,7 +10,6 @@
 #include "client/sdk/internals.h"
 #include "client/sdk/sdk_impl.h"
 #include "common/check.h"
-#include "common/version.h"
 
 namespace whale::client {
 namespace {
@@ -28,9 +27,6 @@ class ObservationSink final : public ReadSink {
     left_ = keys.size();
     observations_.resize(keys.size());
     auto& impl = ClientInternals::ImplOf(*client);
-    core_ = &impl.core();
-    has_version22_ = core_->map().cluster_version() >= kVersion22;
-    gets_at_backups_ = core_->gets_at_backups();
     const GetOptions get = impl.GetOptionsOf(options);
     for (size_t i = 0; i < keys.size(); ++i) {
       observations_[i].unchanged.key = keys[i];
@@ -40,25 +36,16 @@ class ObservationSink final : public ReadSink {
 
   Observations Take() {
     if (!status_.ok()) return status_;
-    // Equal watermarks let Transact omit its check. But a backup of 0.21.0 may
-    // answer a single get with a watermark at which the record was replaced.
-    // Records are aligned, so one byte more is the watermark of no other read.
-    if (!has_version22_ && may_have_single_get_ && observations_.size() > 1 &&
-        core_->gets_at_backups() != gets_at_backups_) {
-      ++observations_.front().watermark;
-    }
     return std::move(observations_);
   }
 
   void OnValue(uint32_t index, const ValueView& found) override {
-    may_have_single_get_ |= found.owner != nullptr;
     OperationResult result{.watermark = found.watermark};
     TakeValue(found, &result);
     Keep(index, std::move(result));
   }
   void OnAbsent(uint32_t index, const absl::Status& not_found,
                 uint64_t watermark) override {
-    may_have_single_get_ = true;
     Keep(index, {.status = not_found, .watermark = watermark});
   }
   void OnNoValue(uint32_t index, const absl::Status& status) override {
@@ -83,11 +70,6 @@ class ObservationSink final : public ReadSink {
   size_t left_ = 0;
   absl::Status status_;
   std::vector<Observation> observations_;
-  // Only cluster version 21 needs these.
-  const Core* core_ = nullptr;
-  uint64_t gets_at_backups_ = 0;  // at the start
-  bool has_version22_ = false;
-  bool may_have_single_get_ = false;  // as opposed to one of a bundle
 };
 
 }  // namespace

@@ -5,6 +5,9 @@
 #include <vector>
 
 #include "client/testing/core_fixture.h"
+#include "client/testing/get_calls.h"
+#include "common/version.h"
+#include "proto/get_bundle.h"
 #include "proto/load_hints.h"
 #include "proto/long_messages.h"
 
@@ -25,6 +28,9 @@ class HomeReadsTest : public CoreTest {
     options.own_ips = {"127.0.0.1", "10.0.0.3"};
     StartCore(options);
     proto::ClusterMap map = MakeMap(1, 1);
+    map.set_cluster_version(version_);
+    for (uint32_t server = 1; server <= 3; ++server)
+      fabric_.server(server).hello.version = version_;
     map.mutable_servers(kHome - 1)->set_fabric_ip("10.0.0.3");
     core_->OnMap(map);
     GiveTicket();
@@ -71,6 +77,7 @@ class HomeReadsTest : public CoreTest {
   }
 
   std::map<uint32_t, int64_t> reply_ns_;  // by server
+  uint32_t version_ = kReleaseVersions.newest;
 };
 
 TEST_F(HomeReadsTest, FewGetsOpenNoFurtherConnection) {
@@ -111,6 +118,28 @@ TEST_F(HomeReadsTest, OnlyPlainLinearizableGetsWithTimeToSpareMove) {
     servers.insert(Serve({.key = "key", .any_replica = true}));
   }
   EXPECT_EQ(servers.size(), 3u);
+}
+
+// Transactions and the gateway take equal watermarks for a snapshot.
+TEST_F(HomeReadsTest, HomeOfVersion21GetsOnlyBundles) {
+  version_ = kVersion22 - 1;
+  Start();
+  EXPECT_EQ(GetsAtHomeOf(100), 0);
+  GetCalls gets;
+  uint32_t server = 0;
+  for (int i = 0; i < 2; ++i) {  // the first bundle opens the connection
+    for (const char* key : {"a", "b"})
+      gets.Start(core_.get(), {.key = key}, [](OperationResult&&) {});
+    Run();
+    const SentRequest bundle = TakeOne();
+    server = bundle.server;
+    const wire::BundleEntry absent{.kind = wire::BundleEntry::kAbsent};
+    const std::string entry(reinterpret_cast<const char*>(&absent),
+                            sizeof(absent));
+    Reply(bundle, Result::kOk, 0, entry + entry);
+  }
+  EXPECT_EQ(server, kHome);
+  EXPECT_EQ(GetsAtHomeOf(100), 0);
 }
 
 TEST_F(HomeReadsTest, KeyThatWasWrittenLastIsReadAtThePrimary) {
@@ -314,6 +343,15 @@ TEST_F(NearReadsTest, NewClientThatWritesReadsInItsZone) {
     ASSERT_EQ(Serve({.type = OperationType::kPut, .key = "key"}), kPrimary);
     ASSERT_EQ(Serve(), kNear);
   }
+}
+
+TEST_F(NearReadsTest, BackupOfVersion21IsAskedToFetchNothing) {
+  version_ = kVersion22 - 1;
+  StartNear();
+  Get("key");
+  const SentRequest get = TakeOne();
+  EXPECT_EQ(get.server, kNear);
+  EXPECT_EQ(get.header.flags, wire::kAtOnce);
 }
 
 TEST_F(NearReadsTest, OptionKeepsGetsAtThePrimary) {
