@@ -49,9 +49,8 @@ constexpr int64_t kMaxWholeStrings = 1024;
 // A string whose length is known gets its space early. Otherwise the buffer
 // doubles, so that a request with many strings is moved rarely.
 size_t RequestParser::WantedBytes() const {
-  const size_t begin = is_delivered_ ? position_ : begin_;
-  const size_t used = end_ - begin;
-  size_t known = length_ > 0 && !is_skipping_ ? position_ - begin + length_ : 0;
+  const size_t used = end_ - (is_delivered_ ? position_ : begin_);
+  size_t known = known_request_bytes();
   if (used < kFirstLongBytes / 2) known = std::min(known, kFirstLongBytes);
   return std::max({kUsualBytes, std::min(2 * used, max_request_bytes_),
                    std::max(used, known) + kLeastRoomBytes});

@@ -62,6 +62,10 @@ class RequestParser {
   // Why the result is kBroken, in the words of Redis.
   const std::string& error() const { return error_; }
 
+  // The length of the unfinished request, up to the end of its present string.
+  size_t known_request_bytes() const {
+    return length_ > 0 && !is_skipping_ ? position_ - begin_ + length_ : 0;
+  }
   size_t buffer_bytes() const { return capacity_; }
   // Returns an upper bound of buffer_bytes() after the next Room.
   size_t NextBufferBytes() const {

@@ -55,6 +55,7 @@ class InputBudget {
   void Remove(Share& share);
 
   bool has_waiters() const { return !waiting_.empty(); }
+  const std::deque<Share*>& line() const { return waiting_; }
   // The share that may exceed the limit; null: none.
   const Share* exceeding() const { return exceeding_; }
   void EndExcess() { exceeding_ = nullptr; }

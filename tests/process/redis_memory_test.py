@@ -113,6 +113,15 @@ class MemoryTest(TestCase):
             self.expect_prompt_service()
             self.assertEqual(complete(), [b"+OK\r\n"] * 8)
 
+    def test_crowd_of_slow_uploads_is_recognized_together(self):
+        # Their first bytes fill the memory for requests, so only one at a time reads on.
+        # To recognize each of them by itself would take half a minute.
+        self.start("32MiB")
+        self.upload_slowly(120, command(b"SET", b"key", bytes(3 << 20)), 150_000)
+        client = self.connect()
+        client[0].settimeout(20)
+        self.assertEqual(self.ask(client, command(b"SET", b"own", VALUE)), b"+OK\r\n")
+
     def test_slow_uploads_that_fill_the_memory_give_way(self):
         self.start("8MiB")
         self.upload_slowly(12, command(b"SET", b"key", bytes(2 << 20)), (2 << 20) - 20_000)

@@ -185,8 +185,9 @@ void RegisterRedis(Program& program) {
                    "port of /metrics, /healthz, /readyz; 0: none");
   options.AddBytes("buffer-bytes", &gateway.worker.buffer_bytes,
                    "memory for requests, replies and fetched values; commands "
-                   "wait for it, and if unread replies fill it, the client "
-                   "that has the most is disconnected");
+                   "wait for it, and slow clients wait only among themselves; "
+                   "if unread replies fill it, slow clients are disconnected "
+                   "first, beginning with the one that has the most");
   options.AddDuration(
       "stall-timeout", &gateway.worker.stall_timeout,
       "a client that does not read its replies for this time is disconnected");
