@@ -29,6 +29,22 @@ class BulkStrings {
     uint32_t bytes = 0;  // 0: null
   };
 
+  // Returns the end of the bulk string. REQUIRES: `out` has space for the value
+  // and kMaxFramingBytes.
+  [[gnu::always_inline]] static char* Write(std::string_view value, char* out) {
+    const auto length = static_cast<uint32_t>(value.size());
+    *out++ = '$';
+    if (length < 1000) {  // to_chars would cost more than the rest
+      if (length >= 100) *out++ = static_cast<char>('0' + length / 100);
+      if (length >= 10) *out++ = static_cast<char>('0' + length / 10 % 10);
+      *out++ = static_cast<char>('0' + length % 10);
+    } else {
+      out = std::to_chars(out, out + 10, length).ptr;
+    }
+    out = std::copy_n("\r\n", 2, out);
+    out = std::copy(value.begin(), value.end(), out);
+    return std::copy_n("\r\n", 2, out);
+  }
   // `count`: how many values are expected in all.
   [[gnu::always_inline]] Place Add(std::string_view value, size_t count) {
     const size_t max_bytes = value.size() + kMaxFramingBytes;
@@ -36,14 +52,8 @@ class BulkStrings {
       Grow(max_bytes, count);
     }
     char* const begin = text_.get() + size_;
-    *begin = '$';
-    char* out = std::to_chars(begin + 1, begin + 11,
-                              static_cast<uint32_t>(value.size()))
-                    .ptr;
-    out = std::copy_n("\r\n", 2, out);
-    out = std::copy(value.begin(), value.end(), out);
-    out = std::copy_n("\r\n", 2, out);
-    const Place place{size_, static_cast<uint32_t>(out - begin)};
+    const Place place{size_,
+                      static_cast<uint32_t>(Write(value, begin) - begin)};
     size_ += place.bytes;
     return place;
   }

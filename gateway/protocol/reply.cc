@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "common/inline.h"
+#include "gateway/protocol/bulk_strings.h"
 #include "whale/write_outcome.h"
 
 namespace whale::gateway {
@@ -56,20 +57,13 @@ void Reply::Simple(std::string_view text) { Line('+', text); }
 
 void Reply::Integer(int64_t value) { Line(':', value); }
 
-void Reply::Bulk(std::string_view bytes) {
-  constexpr size_t kMaxDigits = 10;
+[[gnu::flatten]] void Reply::Bulk(std::string_view bytes) {
   const size_t begin = text_.size();
-  const size_t max_bytes = 1 + kMaxDigits + bytes.size() + 2 * kLineEnd.size();
-  text_.resize_and_overwrite(begin + max_bytes, [&](char* text, size_t) {
-    char* out = text + begin;
-    *out++ = '$';
-    out = std::to_chars(out, out + kMaxDigits,
-                        static_cast<uint32_t>(bytes.size()))
-              .ptr;
-    out = std::ranges::copy(kLineEnd, out).out;
-    out += bytes.copy(out, bytes.size());
-    return std::ranges::copy(kLineEnd, out).out - text;
-  });
+  text_.resize_and_overwrite(
+      begin + bytes.size() + BulkStrings::kMaxFramingBytes,
+      [&](char* text, size_t) {
+        return BulkStrings::Write(bytes, text + begin) - text;
+      });
 }
 
 void Reply::Text(std::string_view text, std::string_view format) {

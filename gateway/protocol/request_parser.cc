@@ -186,7 +186,7 @@ int64_t RequestParser::TakeShortNumber() {
   return number;
 }
 
-WHALE_INLINE bool RequestParser::TakeWholeArray() {
+[[gnu::flatten]] WHALE_INLINE bool RequestParser::TakeWholeArray() {
   const char* const start = at(position_);
   const char* const end = at(end_);
   const char* next = start;

@@ -1,13 +1,24 @@
-// Numbers and patterns.
+// Numbers, bulk strings and patterns.
 #include <gtest/gtest.h>
 
 #include <string>
 
 #include "gateway/protocol/glob.h"
 #include "gateway/protocol/numbers.h"
+#include "gateway/protocol/reply.h"
 
 namespace whale::gateway::text_test {
 namespace {
+
+TEST(ReplyTest, BulkStringBeginsWithItsLength) {
+  for (size_t length = 0; length <= 1100; ++length) {
+    const std::string value(length, 'v');
+    Reply reply;
+    reply.Bulk(value);
+    ASSERT_EQ(reply.text(),
+              "$" + std::to_string(length) + "\r\n" + value + "\r\n");
+  }
+}
 
 TEST(NumbersTest, OnlyWhatIsWrittenTheSameIsAnInteger) {
   EXPECT_EQ(ParseInteger("0"), 0);
