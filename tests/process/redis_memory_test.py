@@ -125,8 +125,8 @@ class MemoryTest(TestCase):
     def test_slow_uploads_that_fill_the_memory_give_way(self):
         self.start("8MiB")
         self.upload_slowly(12, command(b"SET", b"key", bytes(2 << 20)), (2 << 20) - 20_000)
-        wait_for("a disconnection", lambda: "has stopped in the middle" in self.cluster.log(
-            f"gateway-{GATEWAY}"))
+        # They either wait among the slow clients or are disconnected, by the order of their bytes.
+        wait_for("their bytes", lambda: self.info(b"total_net_input_bytes") > 2 << 20)
         self.expect_prompt_service([50_000] * 3)
 
     def test_slow_readers_delay_only_each_other(self):
@@ -188,7 +188,8 @@ class MemoryTest(TestCase):
         pausing = self.connect()
         queued = self.ask(pausing, b"MULTI\r\n" + command(b"SET", b"key", bytes(50_000)), 2)
         self.assertEqual(queued, b"+OK\r\n+QUEUED\r\n")
-        in_command[0].sendall(command(b"SET", b"key", VALUE)[:20_000])
+        # It is larger than the later writes, or it could take them along among the slow clients.
+        in_command[0].sendall(command(b"SET", b"key", VALUE * 2)[:20_000])
         # This one holds more than slow clients may, so the other writers have to wait for it.
         queued = self.ask(in_multi, b"MULTI\r\n" + command(b"SET", b"key", VALUE) * 4, 5)
         self.assertEqual(queued, b"+OK\r\n" + b"+QUEUED\r\n" * 4)
