@@ -7,7 +7,7 @@ from typing import Any, Mapping, Optional, Sequence, TypeVar
 
 from publishing.lab import TURN_SECONDS, TURNS, Lab
 from publishing.rows import Figure, Histogram, LatencyContest, Note, Percentile, percentile_ms
-from publishing.stores import DRIVER, POOL_MIB, Store, Whale
+from publishing.stores import DRIVER, POOL_MIB, WITH_LEASES, Store, Whale
 from support.network import address_of
 from support.processes import Failure, cpu_seconds, run
 
@@ -69,6 +69,8 @@ def latency(turns: Sequence[Turn], percent: float) -> Percentile | Note:
 
 def contest_of(store: str, what: str) -> str:
     """How a page names this store's loss. Empty if the store is not ours."""
+    if store.endswith(WITH_LEASES):
+        return contest_of(store.removesuffix(WITH_LEASES), what + WITH_LEASES)
     return {"Whale": what, "gateway": f"the gateway's {what}"}.get(store, "")
 
 

@@ -14,6 +14,10 @@ from support.zones import ZONES, Zones
 
 DRIVER = "bench/deployed/whale_deployed_driver"
 POOL_MIB = 384
+# By default, servers in a VM confirm each read, while physical hosts read as with these flags.
+LEASED_FLAGS = ("--reads", "leased")
+WITH_LEASES = ", `--reads leased`"
+LEASED = "Whale" + WITH_LEASES
 
 
 @dataclass(frozen=True)

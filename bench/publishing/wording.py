@@ -39,6 +39,7 @@ HEADLINE_SUBJECTS = {"deployed": "puts and gets with TLS", "one_sided": "shared 
 BUILDS = {"shipped": "built like the packages"}
 
 IN_ALL_TABLES = {"Whale to Valkey": "Whale ÷ Valkey", "Whale to etcd": "Whale ÷ etcd",
+                 "Whale, `--reads leased` to Valkey": "Whale with `--reads leased` ÷ Valkey",
                  "one run": "result of one run"}
 
 BY_MARKER = {

@@ -6,7 +6,7 @@ from publishing.lab import Lab
 from publishing.loads import (Clients, Shape, Turn, busiest_us, compete, connect, contest_of,
                               latency_among, promptness, rates)
 from publishing.rows import Figure, Median, Ratio, Row, headline
-from publishing.stores import Conditions, Store, Whale, etcd
+from publishing.stores import LEASED, LEASED_FLAGS, WITH_LEASES, Conditions, Store, Whale, etcd
 
 PAGES = {"deployed": "docs/performance.md", "headline": "README.md", "summary": "README.md"}
 LOW_RATE = 1000
@@ -22,7 +22,10 @@ def saturated(lab: Lab, group: str, operation: str, crowds: dict[str, Clients]) 
             figures[f"{operation}s, to Valkey"] = Ratio(rates(own), rates(turns["Valkey"]), contest)
         figures[f"busiest server, µs per {operation}"] = Median(busiest_us(own))
         yield Row({"": group, "store": name}, figures)
-    yield headline(f"{operation}s/s, {group}", {name: rates(own) for name, own in turns.items()})
+    title, all_rates = f"{operation}s/s, {group}", {name: rates(own) for name, own in turns.items()}
+    yield headline(title, all_rates)
+    if LEASED in turns:
+        yield headline(title + WITH_LEASES, {**all_rates, "Whale": all_rates[LEASED]})
 
 
 def at_low_rate(group: str, turns: Turns) -> Iterator[Row]:
@@ -56,7 +59,11 @@ def rows(lab: Lab) -> Iterator[Row]:
     for conditions in Conditions(on_disk=False), Conditions(on_disk=True):
         with lab.scope():
             whale = Whale(lab, conditions)
-            stores = {"Whale": whale, "gateway": whale.gateway(), **valkeys(lab, conditions)}
+            stores = {"Whale": whale, "gateway": whale.gateway()}
+            if not conditions.on_disk:
+                leased = Whale(lab, conditions, *LEASED_FLAGS)
+                stores |= {LEASED: leased, "gateway" + WITH_LEASES: leased.gateway()}
+            stores |= valkeys(lab, conditions)
             with lab.scope():
                 yield from independent(lab, conditions, stores)
             if not conditions.on_disk:

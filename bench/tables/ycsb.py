@@ -6,7 +6,7 @@ from publishing.best_valkey import for_workload, keep_better, valkeys
 from publishing.lab import Lab
 from publishing.loads import Shape, workload_flags, ycsb_rate
 from publishing.rows import Median, Ratio, Row
-from publishing.stores import Conditions, Store, Whale, etcd
+from publishing.stores import LEASED, LEASED_FLAGS, WITH_LEASES, Conditions, Store, Whale, etcd
 
 PAGES = {"ycsb": "docs/benchmarks.md"}
 TURNS, TURN_SECONDS, WARM_UP_MS = 16, 0.2, 100
@@ -28,7 +28,9 @@ def compare(lab: Lab, stores: dict[str, Store], shape: Shape, workload: str) -> 
     yield Row({"in memory, no TLS": str(shape), "operations/s": workload.upper()}, {
         **{name: Median(rates[name]) for name in ("Whale", "Valkey", "etcd")},
         **{f"Whale to {name}": Ratio(rates["Whale"], rates[name], f"{title}, against {name}")
-           for name in ("Valkey", "etcd")}})
+           for name in ("Valkey", "etcd")},
+        f"{LEASED} to Valkey": Ratio(rates[LEASED], rates["Valkey"],
+                                     f"{title}{WITH_LEASES}, against Valkey")})
 
 
 def rows(lab: Lab) -> Iterator[Row]:
@@ -37,8 +39,9 @@ def rows(lab: Lab) -> Iterator[Row]:
     # requests that depend on each other, so one connection cannot pipeline it.
     for shape, workloads in (INDEPENDENT, "abcdfe"), (PIPELINED, "abcdf"):
         with lab.scope():
-            stores = {"Whale": Whale(lab, conditions), **valkeys(lab, conditions),
-                      "etcd": etcd(lab, conditions)}
+            stores = {"Whale": Whale(lab, conditions),
+                      LEASED: Whale(lab, conditions, *LEASED_FLAGS),
+                      **valkeys(lab, conditions), "etcd": etcd(lab, conditions)}
             for store in stores.values():
                 rate_of(lab, store, PIPELINED, "load", "e")
             done = {one: list(compare(lab, stores, shape, one)) for one in workloads}
