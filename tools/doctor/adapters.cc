@@ -98,7 +98,7 @@ void CheckAdapters(const DoctorFlags& flags, Findings* findings) {
   if (devices.empty()) {
     findings->push_back(
         {"RDMA adapters", Verdict::kNote,
-         "none; servers of one machine use shared memory",
+         "none; only the fabric verbs needs one",
          "for a trial over Ethernet: rdma link add rxe0 type rxe netdev "
          "INTERFACE"});
   }
