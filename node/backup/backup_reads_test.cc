@@ -63,6 +63,15 @@ class BackupReadsTest : public BackupTest {
     role_->OnCompletion(WorkCookie::Decode(read.request.cookie),
                         TestFabric::CompletionOf(read));
   }
+  uint64_t CompleteAndTakeWatermark() {
+    CompleteRead();
+    wire::Reply reply{};
+    for (const TestFabric::Sent& sent : fabric_.sent) {
+      if (sent.connection == kClient)
+        std::memcpy(&reply, sent.message.data(), sizeof(reply));
+    }
+    return reply.lsn;
+  }
 };
 
 // More reads wait than values can be fetched at a time. Then the value arrives
@@ -79,23 +88,25 @@ TEST_F(BackupReadsTest, ValueThatArrivesAnswersAllReadsThatWaitForIt) {
 
 // Clients take values with equal watermarks for a snapshot.
 TEST_F(BackupReadsTest, FetchedValueHasAWatermarkAtWhichItWasTheNewest) {
-  const auto complete_and_take_watermark = [this] {
-    CompleteRead();
-    wire::Reply reply{};
-    for (const TestFabric::Sent& sent : fabric_.sent) {
-      if (sent.connection == kClient)
-        std::memcpy(&reply, sent.message.data(), sizeof(reply));
-    }
-    return reply.lsn;
-  };
   Announce("key", "old");
   const Lsn before = state_.committed;
   Get("key", 0);
   Announce("key", "new");
-  EXPECT_EQ(complete_and_take_watermark(), before.value());
+  EXPECT_EQ(CompleteAndTakeWatermark(), before.value());
   Get("key", 0);
   Announce("other", "value");
-  EXPECT_EQ(complete_and_take_watermark(), state_.committed.value());
+  EXPECT_EQ(CompleteAndTakeWatermark(), state_.committed.value());
+}
+
+// A turn announces only some of the records that it learns to be committed.
+TEST_F(BackupReadsTest, FetchedValueIsComparedWithUnannouncedRecords) {
+  Deliver("key", "old");
+  const Lsn before = state_.committed = primary_log_.end();
+  role_->Announce();
+  Get("key", 0);
+  Deliver("key", "new");
+  state_.committed = primary_log_.end();
+  EXPECT_EQ(CompleteAndTakeWatermark(), before.value());
 }
 
 // The client takes its answer late. Meanwhile reads of the next epoch fetch
