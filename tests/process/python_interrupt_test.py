@@ -205,6 +205,16 @@ class InterruptTest(TestCase):
         self.addCleanup(resume.join)
         patient.wait(patient.commit())
 
+    def test_the_pieces_of_a_long_read_of_a_volume_fit_together(self) -> None:
+        with whale.Volume.open("long", self.cluster.address, size=16 << 20) as volume:
+            image = bytearray(volume.size)
+            for offset in range(0, volume.size - 8, (1 << 20) - 3):
+                image[offset:offset + 8] = offset.to_bytes(8, "little")
+                volume.write(offset, bytes(image[offset:offset + 8]))
+            volume.wait(volume.commit())
+            self.assertTrue(volume.read(5, volume.size - 7) == image[5:-2])
+            self.assertEqual(volume.read(volume.size, 0), b"")
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

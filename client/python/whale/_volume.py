@@ -22,8 +22,8 @@ _DEFAULT_CLUSTER = "127.0.0.1:7400"
 _CANCELLED = 1
 _DEADLINE_EXCEEDED = 4
 _DEFAULT_TIMEOUT = 5.0
-# A longer read would often have to be repeated for that reason.
-_MAX_DIRECT_READ_BYTES = 16 << 20
+# A cancelled read loses its progress, so a long one is made in pieces.
+_MAX_READ_BYTES = 4 << 20
 
 # The thread of a call that is still running, or that Ctrl-C has left behind.
 _busy: List[CallThread] = []
@@ -212,9 +212,12 @@ class Volume:
     def read(self, offset: int, size: int) -> bytes:
         """Sees all earlier writes, also those of the open transaction."""
         # The library refuses a range that is too long before it uses the buffer.
-        fits = _unsigned(offset) + _unsigned(size) <= self.size
-        buffer = ctypes.create_string_buffer(size if fits else 1)
-        self._call("read", offset, buffer, size, is_long=size > _MAX_DIRECT_READ_BYTES)
+        if _unsigned(offset) + _unsigned(size) > self.size:
+            self._call("read", offset, ctypes.create_string_buffer(1), size)
+        buffer = ctypes.create_string_buffer(size)
+        for done in range(0, max(size, 1), _MAX_READ_BYTES):
+            piece = min(size - done, _MAX_READ_BYTES)
+            self._call("read", offset + done, byref(buffer, done), piece)
         return buffer.raw
 
     def close(self) -> None:
@@ -229,10 +232,9 @@ class Volume:
                  traceback: Optional[TracebackType]) -> None:
         self.close()
 
-    def _call(self, name: str, *arguments: Any, is_long: bool = False) -> None:
+    def _call(self, name: str, *arguments: Any) -> None:
         # A thread costs more than most calls, so only those that turn out to be slow get one.
-        if (((is_long or _busy) and gets_signals()) or
-                self._try(name, arguments) == _CANCELLED):
+        if (_busy and gets_signals()) or self._try(name, arguments) == _CANCELLED:
             _in_turn(lambda: self._repeat(name, arguments))
 
     def _repeat(self, name: str, arguments: Sequence[Any]) -> None:
