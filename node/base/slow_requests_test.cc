@@ -66,7 +66,7 @@ TEST(SlowRequests, EachCauseHasItsOwnLimitAndAllRequestsCount) {
   slow.HistoryOf(kShard).Add(0, 60'000 * kMs,
                              {Lsn(200), Lsn(100), kWindow, kCommit});
   const auto write = [&slow](uint64_t lsn, int64_t at_ms) {
-    slow.OnReply(kShard, {0, Lsn(lsn)}, {}, at_ms * kMs);
+    slow.OnReply(kShard, {0, Lsn(lsn)}, SlowRequests::RequestId(), at_ms * kMs);
   };
   for (int i = 0; i < 100; ++i) write(150, 500);
   EXPECT_THAT(slow.Recurring(500 * kMs), IsEmpty());
