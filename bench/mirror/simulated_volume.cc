@@ -25,7 +25,8 @@ namespace {
 class SimulatedVolume {
  public:
   explicit SimulatedVolume(sim::Cluster* cluster)
-      : world_(&cluster->world()), store_(cluster, {}) {}
+      : world_(&cluster->world()),
+        store_(cluster, {}, /*seed=*/1, /*is_copy=*/false) {}
 
   absl::Status Create(uint64_t bytes) {
     volume::Takeover takeover(&access_, &folder_,
