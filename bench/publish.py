@@ -24,7 +24,7 @@ sys.path += [str(ROOT / "tests"), str(ROOT / "tests/guest/vm")]
 from plots import PlotError  # noqa: E402
 from publishing.lab import Lab, say  # noqa: E402
 from publishing.machine import busy_cores, machine, wait_until_idle  # noqa: E402
-from publishing.pages import Manual, module_of, render, stamps  # noqa: E402
+from publishing.pages import README_WORDS, Manual, module_of, render, stamps  # noqa: E402
 from publishing.rows import HEADLINE, Saved, summarize  # noqa: E402
 from support.processes import Failure, run  # noqa: E402
 from tables import NAMES  # noqa: E402
@@ -84,7 +84,9 @@ def publish(tables: list[str], lab: Lab, manual: Manual) -> int:
         try:
             results = measure(table, lab)
             for marker in module_of(table).PAGES:
-                print(render(marker, {table: results}))
+                # The README chooses its rows by labels that name the full sizes.
+                if not (lab.quick and marker in README_WORDS):
+                    print(render(marker, {table: results}))
             print(stamps({table: results}), flush=True)
             if not lab.quick:
                 manual.save(table, results)
