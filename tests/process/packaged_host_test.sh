@@ -143,7 +143,7 @@ umount "$destination"
 mount --bind /run/mnt/pools "$destination/data"
 fails_with "must not fill" back_up
 umount "$destination/data"
-WHALE_TOKEN_FILE=/run/mnt/missing fails_with "not complete" back_up
+WHALE_TOKEN_FILE=/run/mnt/missing fails_with "has reported a problem" back_up
 WHALE_STORE=file:/run/mnt/missing fails_with "WHALE_STORE names file:/run/mnt/missing" back_up
 [[ $(last_complete) == 7 ]] || fail "a failed run counts"
 
