@@ -32,15 +32,8 @@ class BulkStrings {
   // Returns the end of the bulk string. REQUIRES: `out` has space for the value
   // and kMaxFramingBytes.
   [[gnu::always_inline]] static char* Write(std::string_view value, char* out) {
-    const auto length = static_cast<uint32_t>(value.size());
     *out++ = '$';
-    if (length < 1000) {  // to_chars would cost more than the rest
-      if (length >= 100) *out++ = static_cast<char>('0' + length / 100);
-      if (length >= 10) *out++ = static_cast<char>('0' + length / 10 % 10);
-      *out++ = static_cast<char>('0' + length % 10);
-    } else {
-      out = std::to_chars(out, out + 10, length).ptr;
-    }
+    out = std::to_chars(out, out + 10, static_cast<uint32_t>(value.size())).ptr;
     out = std::copy_n("\r\n", 2, out);
     out = std::copy(value.begin(), value.end(), out);
     return std::copy_n("\r\n", 2, out);
