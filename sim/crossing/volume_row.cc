@@ -45,7 +45,7 @@ class VolumeRow final : public Row {
                           .slots = 16,
                           .page_bytes = 64,
                           .record_bytes = 96,
-                          .short_slot_bytes = 64,
+                          .short_slot_bytes = 96,
                           .unfolded_bytes = 2000,
                           .transaction_bytes = 512},
                .volume_bytes = 700,

@@ -42,13 +42,11 @@ void LateStore::Put(std::string_view key,
         .key = std::string(key),
         .value = std::string(value),
         .expected_version = expected_version.value_or(0)},
-       [this, key = std::string(key),
-        done = std::move(done)](const Result& result) mutable {
+       [done = std::move(done)](const Result& result) mutable {
          if (absl::IsResourceExhausted(result.status)) {
            RareBranch<"volume: a put finds no space">();
          }
          if (!result.status.ok()) return done(result.status);
-         last_written_key_ = key;
          done(result.version);
        });
 }

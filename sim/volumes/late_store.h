@@ -58,8 +58,6 @@ class LateStore final : public volume::Store {
     on_step_ = std::move(on_step);
   }
 
-  // Of the put that has succeeded last.
-  const std::string& last_written_key() const { return last_written_key_; }
   bool can_be_copied() const { return node_->can_be_copied(); }
   // Repeats the original's steps. A request that is then in flight gets the
   // original's reply, or has an unknown outcome.
@@ -103,7 +101,6 @@ class LateStore final : public volume::Store {
   bool is_repeating_;
   int64_t awake_ns_ = 0;
   std::function<void()> on_step_ = [] {};
-  std::string last_written_key_;
   uint64_t last_id_ = 0;
   std::map<uint64_t, Pending> pending_;
   std::vector<Step> steps_;

@@ -76,12 +76,14 @@ class WriterProcess final : public OwnerProcess {
 
   std::unique_ptr<VolumeProcess> Copy() override {
     WHALE_CHECK(!has_copies_);
-    if (!status().ok() || !store_.can_be_copied() || !IsIdle()) return nullptr;
+    if (!status().ok() || !store_.can_be_copied()) return nullptr;
     has_copies_ = true;
     // Copies of a program often begin with the same writes.
     auto copy = std::make_unique<WriterProcess>(
         stage_, seed_, writes_ + stage_.cluster->world().random().Below(3));
     copy->store_.BecomeCopyOf(store_);
+    // Work has piled up, so the copy overtakes its original.
+    copy->burst_chance_ = 0.9;
     return copy;
   }
 
@@ -91,17 +93,9 @@ class WriterProcess final : public OwnerProcess {
     VolumeHistory::Position position;
   };
 
-  bool IsIdle() const {
-    if (journal_) return journal_->stored() == journal_->last();
-    // An open writes the head, and then the seal. Only a full ring is folded in
-    // between, and the seal's slot is then known.
-    const std::string& key = store_.last_written_key();
-    return !key.empty() && key != stage_.layout.HeadKey();
-  }
-
   void Act() {
     if (!status().ok()) return;
-    const bool is_burst = random_.Chance(0.25);
+    const bool is_burst = random_.Chance(burst_chance_);
     store_.After(
         is_burst ? 1 : 1 + static_cast<int64_t>(random_.Below(stage_.think_ns)),
         [this] { Act(); });
@@ -139,7 +133,8 @@ class WriterProcess final : public OwnerProcess {
     }
     const std::string bytes = NonzeroBytes(contents_, range_.bytes);
     Piece piece = range_;
-    if (!undoes && contents_.Chance(0.9)) piece.data = bytes.data();
+    if (!undoes && !contents_.Chance(stage_.discard_chance))
+      piece.data = bytes.data();
     if (!journal_->CheckWrite(piece).ok()) return false;
     journal_->Write(piece, [] {});
     ApplyPiece(piece, &image_);
@@ -188,6 +183,7 @@ class WriterProcess final : public OwnerProcess {
   const std::optional<uint64_t> same_writes_;
   const uint64_t copy_ = same_writes_ ? 1 : 0;  // its number in the history
   Prng contents_;  // draws the writes, whatever their timing is
+  double burst_chance_ = 0.25;
   uint64_t writes_ = 0;
   std::optional<volume::Journal> journal_;
   std::string image_;  // with the open transaction; empty until it is read

@@ -23,7 +23,8 @@ struct VolumeStage {
   LateStoreOptions store;
   volume::Layout layout;
   uint64_t volume_bytes = 0;
-  int64_t think_ns = 0;  // max pause between the calls of a writer
+  int64_t think_ns = 0;         // max pause between the calls of a writer
+  double discard_chance = 0.1;  // of a write to a new range
 };
 
 class VolumeProcess {
@@ -38,8 +39,7 @@ class VolumeProcess {
   virtual ~VolumeProcess() = default;
 
   // Returns a copy, as from a memory snapshot. Returns null unless this is a
-  // writer that has sealed the journal, and has no record in flight.
-  // REQUIRES: !has_copies().
+  // writer whose client is connected. REQUIRES: !has_copies().
   virtual std::unique_ptr<VolumeProcess> Copy() { return nullptr; }
   bool has_copies() const { return has_copies_; }
 

@@ -28,6 +28,10 @@ bool CopiesWriters(uint64_t seed) {
   return Prng(seed ^ 0x777269746572).Chance(0.3);
 }
 
+bool HasManyDiscards(uint64_t seed) {
+  return Prng(seed ^ 0x7a65726f73).Chance(0.25);
+}
+
 ClusterSetup DrawVolumeCluster(uint64_t seed, bool syncs_majority) {
   Prng random(seed ^ 0x766f6c756d65);
   ClusterSetup setup;
@@ -74,7 +78,7 @@ VolumeStage DrawStage(Cluster* cluster, VolumeHistory* history) {
                      .slots = slots,
                      .page_bytes = 64,
                      .record_bytes = 96,
-                     .short_slot_bytes = 64,
+                     .short_slot_bytes = 96,
                      .unfolded_bytes = Pick<uint64_t>(random, {500, 5000}),
                      .transaction_bytes = slots / 2 * 64},
           .volume_bytes = Pick<uint64_t>(random, {130, 512, 1500}),
@@ -87,6 +91,7 @@ class VolumeRun {
       : world_(seed),
         cluster_(&world_, DrawVolumeCluster(seed, syncs_majority)),
         copies_writers_(CopiesWriters(seed)) {
+    if (HasManyDiscards(seed)) stage_.discard_chance = 0.4;
     world_.set_trace(trace);
     world_.Trace(DescribeVolumes(seed, syncs_majority));
   }
@@ -97,8 +102,9 @@ class VolumeRun {
   void Start();
   void ChangeWriter();
   void AddOwner(std::unique_ptr<VolumeProcess> owner);
-  // Copies the writer of this change, as soon as that is idle.
-  void CopyWriter(uint64_t change);
+  // Copies the writer of this change, as soon as that is possible. Without
+  // `awaits_commit`, that is often during its open.
+  void CopyWriter(uint64_t change, bool awaits_commit);
   void KeepExporting();
   // Ends the process. Only another writer may have ended it before.
   void Retire(std::unique_ptr<VolumeProcess> process);
@@ -185,9 +191,10 @@ void VolumeRun::ChangeWriter() {
   world_.After(world_.Between(0, max_ns), [this] { ChangeWriter(); });
   ++changes_;
   if (!copies_writers_ || imports) return;
-  // Without a delay, the snapshot comes before the open is complete.
-  world_.After(random.Chance(0.3) ? 0 : world_.Between(0, max_ns / 2),
-               [this, change = changes_] { CopyWriter(change); });
+  world_.After(random.Chance(0.5) ? 0 : world_.Between(0, max_ns / 2),
+               [this, change = changes_, awaits_commit = random.Chance(0.7)] {
+                 CopyWriter(change, awaits_commit);
+               });
 }
 
 void VolumeRun::AddOwner(std::unique_ptr<VolumeProcess> owner) {
@@ -198,11 +205,14 @@ void VolumeRun::AddOwner(std::unique_ptr<VolumeProcess> owner) {
   owners_.push_back(std::move(owner));
 }
 
-void VolumeRun::CopyWriter(uint64_t change) {
+void VolumeRun::CopyWriter(uint64_t change, bool awaits_commit) {
   if (is_healed_ || change != changes_) return;
-  std::unique_ptr<VolumeProcess> copy = owners_.back()->Copy();
+  std::unique_ptr<VolumeProcess> copy;
+  if (!awaits_commit || owners_.back()->has_succeeded())
+    copy = owners_.back()->Copy();
   if (copy == nullptr) {
-    world_.After(100 * kMicrosecond, [this, change] { CopyWriter(change); });
+    world_.After(100 * kMicrosecond,
+                 [=, this] { CopyWriter(change, awaits_commit); });
     return;
   }
   RareBranch<"volume: a writer is copied">();
@@ -275,7 +285,8 @@ std::string VolumeRun::Finish() {
 std::string DescribeVolumes(uint64_t seed, bool syncs_majority) {
   return absl::StrCat("a volume;",
                       SettingsText(DrawVolumeCluster(seed, syncs_majority)),
-                      CopiesWriters(seed) ? " copy-writers" : "");
+                      CopiesWriters(seed) ? " copy-writers" : "",
+                      HasManyDiscards(seed) ? " many-discards" : "");
 }
 
 Report RunVolumeScenario(uint64_t seed, bool syncs_majority, FILE* trace) {

@@ -13,6 +13,7 @@
 
 #include "absl/strings/match.h"
 #include "common/prng.h"
+#include "volume/core/exporter.h"
 #include "volume/core/journal.h"
 #include "volume/core/memory_store.h"
 #include "volume/core/reader.h"
@@ -23,6 +24,12 @@ namespace {
 
 constexpr uint64_t kPage = 4096;
 constexpr uint64_t kBytes = 2 * kPage;
+constexpr uint64_t kSlots = 16;
+
+// Each record with data is shortened when it is folded.
+Layout SmallLayout() {
+  return {.name = "v", .slots = kSlots, .short_slot_bytes = 80};
+}
 
 struct Change {
   uint64_t offset = 0;
@@ -54,11 +61,7 @@ class RandomWriter {
       Commit(random);
     } else if (journal_ && !is_folding_ && journal_->can_fold() &&
                random.Chance(0.1)) {
-      is_folding_ = true;
-      folder_.Fold(journal_->SlotsToFold(), [this](std::vector<Slot> slots) {
-        is_folding_ = false;
-        journal_->OnFolded(std::move(slots));
-      });
+      StartFold();
     } else {
       store_.Step();
     }
@@ -69,6 +72,10 @@ class RandomWriter {
     pending_.reset();
   }
   void Finish() { store_.Run(); }
+  void Fold() {
+    StartFold();
+    Finish();
+  }
   // Commits a transaction for each byte, without waiting in between. The byte
   // '-' stands for a discard.
   void CommitEach(const std::string& bytes) {
@@ -77,6 +84,11 @@ class RandomWriter {
       journal_.value().Write({.offset = i, .bytes = 1, .data = data}, [] {});
       journal_.value().Commit();
     }
+  }
+  void CommitAt(uint64_t offset, char byte) {
+    journal_.value().Write({.offset = offset, .bytes = 1, .data = &byte},
+                           [] {});
+    journal_.value().Commit();
   }
   // Runs so many requests, and returns how many are then in flight.
   uint64_t InFlightAfter(uint64_t steps) {
@@ -95,6 +107,14 @@ class RandomWriter {
   const absl::Status& obstacle() const { return access_.obstacle(); }
 
  private:
+  void StartFold() {
+    is_folding_ = true;
+    folder_.Fold(journal_.value().SlotsToFold(),
+                 [this](std::vector<Slot> slots) {
+                   is_folding_ = false;
+                   journal_.value().OnFolded(std::move(slots));
+                 });
+  }
   void Commit(Prng& random) {
     const uint64_t bytes = random.Chance(0.3) ? kPage : kPage / 8;
     Change change{random.Below(2) * kPage +
@@ -107,7 +127,7 @@ class RandomWriter {
   }
 
   MemoryStore store_;
-  Access access_{&store_, {.name = "v", .slots = 16}};
+  Access access_{&store_, SmallLayout()};
   Folder folder_{&access_};
   Takeover takeover_;
   std::optional<Journal> journal_;
@@ -115,55 +135,176 @@ class RandomWriter {
   bool is_folding_ = false;
 };
 
-// Two copies of an idle writer commit in turn. Returns what the next open finds
-// in the first four bytes, which were "0123" at the snapshot.
-std::string AfterCopiesCommit(const std::string& winner,
-                              const std::string& loser) {
-  MemoryCluster cluster;
-  std::array<std::unique_ptr<RandomWriter>, 2> copies;
-  for (auto& copy : copies) {
-    cluster = {};
-    copy = std::make_unique<RandomWriter>(&cluster, 1);
-    copy->Finish();
-    copy->CommitEach("0123");
-    copy->Finish();
+class Export final : Exporter::Target {
+ public:
+  explicit Export(MemoryCluster* cluster) : store_(cluster) {
+    exporter_.Run([] {});
   }
-  copies[0]->CommitEach(winner);
-  copies[0]->Finish();
-  copies[1]->CommitEach(loser);
-  copies[1]->Finish();
-  EXPECT_TRUE(absl::IsAborted(copies[1]->status()));
-  RandomWriter next(&cluster, 2);
-  next.Finish();
-  std::string found = next.ReadAll().substr(0, 4);
-  std::ranges::replace(found, '\0', '-');
-  return found;
+  MemoryStore& store() { return store_; }
+  std::string Finish() {
+    store_.Run();
+    EXPECT_EQ(access_.status(), absl::OkStatus());
+    return image_;
+  }
+
+ private:
+  absl::Status Begin(const Head&) override {
+    image_.assign(kBytes, '\0');
+    return absl::OkStatus();
+  }
+  absl::Status Write(const Piece& piece) override {
+    Extents extents;
+    extents.Assign(piece);
+    extents.CopyTo(0, image_);
+    return absl::OkStatus();
+  }
+
+  MemoryStore store_;
+  Access access_{&store_, SmallLayout()};
+  Exporter exporter_{&access_, this};
+  std::string image_;
+};
+
+// Two copies of a writer whose volume begins with "0123". The parameter says
+// whether these writes were in flight during the snapshot.
+class CopiedWriter : public ::testing::TestWithParam<bool> {
+ protected:
+  CopiedWriter() {
+    for (auto* copy : {&winner_, &loser_}) {
+      cluster_ = {};
+      *copy = std::make_unique<RandomWriter>(&cluster_, 1);
+      (*copy)->Finish();
+      (*copy)->CommitEach("0123");
+      if (!GetParam()) (*copy)->Finish();
+    }
+  }
+
+  void CommitInTurn(const std::string& winner, const std::string& loser) {
+    winner_->CommitEach(winner);
+    winner_->Finish();
+    Lose(loser);
+  }
+  void Lose(const std::string& bytes) {
+    loser_->CommitEach(bytes);
+    loser_->Finish();
+    EXPECT_TRUE(absl::IsAborted(loser_->status()));
+  }
+  // The first four bytes, as an export and the next open find them.
+  std::string Found() {
+    const std::string exported = Export(&cluster_).Finish();
+    RandomWriter next(&cluster_, 2);
+    next.Finish();
+    std::string found = next.ReadAll();
+    EXPECT_TRUE(exported == found);
+    std::ranges::replace(found, '\0', '-');
+    return found.substr(0, 4);
+  }
+
+  MemoryCluster cluster_;
+  std::unique_ptr<RandomWriter> winner_;
+  std::unique_ptr<RandomWriter> loser_;
+};
+INSTANTIATE_TEST_SUITE_P(InFlight, CopiedWriter, ::testing::Bool());
+
+TEST_P(CopiedWriter, NoRecordOfTheLoserCounts) {
+  CommitInTurn("a", "xyz");
+  EXPECT_EQ(Found(), "a123");
 }
 
-TEST(VolumeCopies, NoRecordOfTheLoserLandsAfterThoseOfTheWinner) {
-  EXPECT_EQ(AfterCopiesCommit("a", "xyz"), "a123");
+TEST_P(CopiedWriter, SameFirstWriteHasOneWinner) {
+  CommitInTurn("ab", "ayz");
+  EXPECT_EQ(Found(), "ab23");
 }
 
-TEST(VolumeCopies, SameFirstWriteHasOneWinner) {
-  EXPECT_EQ(AfterCopiesCommit("ab", "ayz"), "ab23");
+TEST_P(CopiedWriter, SameFirstDiscardHasOneWinner) {
+  CommitInTurn("-b", "-yz");
+  EXPECT_EQ(Found(), "-b23");
 }
 
-TEST(VolumeCopies, SameFirstDiscardsHaveOneWinner) {
-  EXPECT_EQ(AfterCopiesCommit("-b", "-yz"), "-b23");
-  EXPECT_EQ(AfterCopiesCommit("--c", "--yz"), "--c3");
+TEST_P(CopiedWriter, DiscardOfTheLoserWaitsForItsPredecessor) {
+  CommitInTurn("a", "x-z");
+  EXPECT_EQ(Found(), "a123");
 }
 
-TEST(VolumeCopies, BurstWaitsOnlyForItsFreshBits) {
+TEST_P(CopiedWriter, RecordOfTheLoserWaitsForItsDiscard) {
+  CommitInTurn("a", "-yz");
+  EXPECT_EQ(Found(), "a123");
+}
+
+TEST_P(CopiedWriter, NoRecordOfTheLoserFollowsAFoldedOne) {
+  winner_->CommitEach("a");
+  winner_->Finish();
+  winner_->Fold();
+  Lose("xyz");
+  EXPECT_EQ(Found(), "a123");
+}
+
+TEST_P(CopiedWriter, FullRingKeepsTheLastFoldedRecord) {
+  winner_->CommitEach("a");
+  winner_->Finish();
+  winner_->Fold();
+  Lose("xy");
+  winner_->CommitEach(std::string(kSlots, 'b'));
+  winner_->Finish();
+  EXPECT_EQ(Found(), "a123");
+}
+
+TEST_P(CopiedWriter, ExportBesideTheNextOpenTakesNoRecordOfTheLoser) {
+  // Only the loser writes the second page, so it stays a hole.
+  winner_->CommitEach("a");
+  winner_->Finish();
+  loser_->CommitEach("x");
+  loser_->CommitAt(kPage, 'y');
+  Lose("");
+  const MemoryCluster before = cluster_;
+  for (uint64_t steps = 0; steps < 20; ++steps) {
+    for (uint64_t early_reads = 0; early_reads < 4; ++early_reads) {
+      cluster_ = before;
+      Export reader(&cluster_);
+      for (uint64_t i = 0; i < steps; ++i) reader.store().Step();
+      if (reader.store().in_flight() > 0) reader.store().HoldUpOldest();
+      for (uint64_t i = 0; i < early_reads; ++i) reader.store().Step();
+      RandomWriter next(&cluster_, 2);
+      next.Finish();
+      EXPECT_TRUE(reader.Finish() == next.ReadAll())
+          << steps << " " << early_reads;
+    }
+  }
+}
+
+TEST(VolumeCopies, SlowCopyOfAnOpenSealsNoFoldedRecord) {
+  MemoryCluster before;
+  RandomWriter first(&before, 1);
+  first.Finish();
+  first.CommitEach("0123");
+  first.Finish();
+  for (uint64_t steps = 0; steps < 12; ++steps) {
+    MemoryCluster cluster;
+    std::array<std::unique_ptr<RandomWriter>, 2> copies;
+    for (auto& copy : copies) {
+      cluster = before;
+      copy = std::make_unique<RandomWriter>(&cluster, 2);
+      copy->InFlightAfter(steps);
+    }
+    for (const auto& copy : copies) copy->Finish();
+    for (uint64_t number = 1; number <= 4; ++number) {
+      const Stored& slot = cluster.keys.at(SmallLayout().SlotKey(number));
+      EXPECT_EQ(DecodeRecord(slot.value)->header.origin, 1U) << steps;
+    }
+  }
+}
+
+TEST(VolumeCopies, BurstWaitsOnlyForDiscards) {
   MemoryCluster cluster;
   RandomWriter writer(&cluster, 1);
   writer.Finish();
-  writer.CommitEach("abcde");
-  EXPECT_EQ(writer.InFlightAfter(1), 4U);
+  writer.CommitEach("abcde-g");
+  EXPECT_EQ(writer.InFlightAfter(0), 5U);
+  EXPECT_EQ(writer.InFlightAfter(5), 1U);
   writer.Finish();
   cluster.is_full = true;
   writer.CommitEach("-----");
-  EXPECT_EQ(writer.InFlightAfter(2), 4U);
-  EXPECT_EQ(writer.InFlightAfter(4), 0U);
+  EXPECT_EQ(writer.InFlightAfter(5), 0U);
   EXPECT_EQ(writer.obstacle(), absl::OkStatus());
 }
 

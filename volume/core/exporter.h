@@ -82,9 +82,11 @@ class Exporter {
   bool CanCopy(const Found& found) const;
   void Begin(const Found& found);
   void LookForLostSlots();
+  void ReadFoldedSlot();
   void ReadRecords();
+  void TakeBatch();
   // Returns false at a gap.
-  bool TakeRecord(Stored stored);
+  bool TakeRecord(const RecordPtr& record);
   void TakeFolded(const Record& record);
   void CheckHead(bool is_at_gap);
   void ForgetUpTo(uint64_t folded);
@@ -111,6 +113,7 @@ class Exporter {
 
   uint64_t next_ = 0;            // number of the record that is looked for
   uint64_t min_generation_ = 0;  // that it may have
+  RecordPtr before_;             // what the slot before it has
   uint64_t folded_ = 0;          // by the newest head that was read
   uint64_t batch_records_ = 1;   // read at a time
   std::vector<Stored> batch_;

@@ -99,11 +99,13 @@ TEST(VolumeFormats, ShortenedSlotCoversAllPieces) {
       builder.Add(
           {.offset = random.Below(1000), .bytes = 1 + random.Below(20)});
     }
-    const RecordPtr record = builder.Finish(1, 2, RecordKind::kPart);
-    const uint64_t max_bytes = 48 + 16 * random.Below(8);
+    const RecordPtr record =
+        builder.Finish(1, 2, RecordKind::kPart, {.previous = 5, .own = 6});
+    const uint64_t max_bytes = 80 + 16 * random.Below(8);
     const RecordPtr folded = DecodeRecord(FoldedSlot(*record, 3, max_bytes));
     ASSERT_NE(folded, nullptr);
     EXPECT_LE(folded->value.size(), max_bytes);
+    EXPECT_EQ(folded->link().own, 6U);
     Extents uncovered;
     uncovered.Apply(*record);
     folded->ForEachPiece([&](const Piece& range) {

@@ -109,8 +109,7 @@ class Journal {
   };
 
   void CloseRecord(RecordKind kind);
-  void AddFreshBits();
-  void Append(RecordBuilder* builder, RecordKind kind);
+  uint64_t DrawLink();
   void KeepMemoryOf(const RecordPtr& record);
   void SendRecords();
   void OnStored(uint64_t number, uint64_t version);
@@ -128,6 +127,7 @@ class Journal {
   SpareBuffers small_spares_;
   SpareBuffers large_spares_;  // for full records
   uint64_t transaction_bytes_ = 0;
+  Link last_link_;             // of the newest record
   std::deque<Entry> entries_;  // the records after `folded_`
 
   // Numbers of records.
@@ -140,9 +140,6 @@ class Journal {
   uint64_t stored_;  // with all before it
   uint64_t sent_;
   uint64_t committed_;
-  // Until this record is stored, only one is in flight. It is the first with
-  // fresh bits since the writer was idle, or kNoRecord while there is none.
-  uint64_t alone_ = 0;
 
   uint64_t record_bytes_ = 0;     // of `entries_`
   uint64_t committed_bytes_ = 0;  // the part of them up to `committed_`

@@ -34,6 +34,10 @@ struct Layout {
   // that can be folded before it is full.
   uint64_t transaction_bytes = uint64_t{500} << 20;
 
+  // The last folded record keeps its slot, because the next one's link is
+  // compared with it.
+  uint64_t max_unfolded_records() const { return slots - 1; }
+
   std::string HeadKey() const;
   // See standby.h.
   std::string BeatKey() const;

@@ -62,6 +62,11 @@ class MemoryStore final : public Store {
     next();
     return true;
   }
+  // The oldest request runs after all that are now in flight.
+  void HoldUpOldest() {
+    queue_.push_back(std::move(queue_.front()));
+    queue_.pop_front();
+  }
   // Ends the pauses, and runs until only new pauses are left.
   void Run() {
     for (Done& done : std::exchange(paused_, {})) done();

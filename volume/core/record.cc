@@ -6,6 +6,7 @@
 #include <span>
 #include <utility>
 
+#include "common/check.h"
 #include "volume/core/layout.h"
 
 namespace whale::volume {
@@ -83,6 +84,14 @@ void AppendStruct(const T& value, std::string* to) {
   to->append(reinterpret_cast<const char*>(&value), sizeof(value));
 }
 
+// Returns the number of entries that it has appended.
+uint32_t AppendLink(const Link& link, std::string* to) {
+  if (link.own == 0) return 0;
+  AppendStruct(PieceEntry{.offset = link.previous, .has_no_data = 1}, to);
+  AppendStruct(PieceEntry{.offset = link.own, .has_no_data = 1}, to);
+  return 2;
+}
+
 }  // namespace
 
 uint64_t Record::bytes() const {
@@ -115,6 +124,26 @@ void Record::ForEachPiece(PieceVisitor visit) const {
   for (uint32_t i = 0; i < header.pieces; ++i) {
     visit(cursor.Next(EntryAt(*this, i)));
   }
+}
+
+Link Record::link() const {
+  if (header.pieces < 2) return {};
+  const PieceEntry previous = EntryAt(*this, header.pieces - 2);
+  const PieceEntry own = EntryAt(*this, header.pieces - 1);
+  if (previous.bytes != 0 || own.bytes != 0) return {};
+  return {.previous = previous.offset, .own = own.offset};
+}
+
+bool IsOfLosingCopy(const Record& record, const Record* before) {
+  // A later writer changes the slot only after it has judged `record`, and it
+  // need not keep the link.
+  if (before == nullptr || before->header.number + 1 != record.header.number ||
+      before->header.generation != record.header.origin ||
+      record.header.kind == RecordKind::kFolded) {
+    return false;
+  }
+  const uint64_t previous = record.link().previous;
+  return previous != 0 && previous != before->link().own;
 }
 
 RecordPtr DecodeRecord(std::string value) {
@@ -155,22 +184,25 @@ std::string BlankSlot(uint64_t generation, bool is_padded) {
 
 std::string FoldedSlot(const Record& record, uint64_t generation,
                        uint64_t max_bytes) {
+  WHALE_CHECK(max_bytes >= kMinSlotBytes + kLinkBytes);
   std::vector<Piece> ranges =
-      RangesOf(record, (max_bytes - sizeof(RecordHeader)) / sizeof(PieceEntry));
+      RangesOf(record, (max_bytes - sizeof(RecordHeader) - kLinkBytes) /
+                           sizeof(PieceEntry));
   if (ranges.empty()) ranges.emplace_back();  // see kMinSlotBytes
-  std::string value;
-  AppendStruct(RecordHeader{.generation = generation,
-                            .origin = record.header.origin,
-                            .number = record.header.number,
-                            .kind = RecordKind::kFolded,
-                            .pieces = static_cast<uint32_t>(ranges.size())},
-               &value);
+  RecordHeader header = {.generation = generation,
+                         .origin = record.header.origin,
+                         .number = record.header.number,
+                         .kind = RecordKind::kFolded,
+                         .pieces = static_cast<uint32_t>(ranges.size())};
+  std::string value(sizeof(header), '\0');
   for (const Piece& range : ranges) {
     AppendStruct(PieceEntry{.offset = range.offset,
                             .bytes = range.bytes & kMaxPieceBytes,
                             .has_no_data = 1},
                  &value);
   }
+  header.pieces += AppendLink(record.link(), &value);
+  std::memcpy(value.data(), &header, sizeof(header));
   return value;
 }
 
@@ -178,7 +210,7 @@ void RecordBuilder::Add(const Piece& piece, bool is_loan) {
   const bool has_no_data = piece.data == nullptr;
   const bool follows_loan =
       !loans_.empty() && loans_.back().piece + 1 == entries_.size();
-  if (entries_.empty() || is_loan || follows_loan || piece.bytes == 0 ||
+  if (entries_.empty() || is_loan || follows_loan ||
       (entries_.back().has_no_data != 0) != has_no_data ||
       entries_.back().offset + entries_.back().bytes != piece.offset) {
     entries_.push_back({.offset = piece.offset, .has_no_data = has_no_data});
@@ -203,7 +235,7 @@ void RecordBuilder::Add(const Piece& piece, bool is_loan) {
 }
 
 RecordPtr RecordBuilder::Finish(uint64_t generation, uint64_t number,
-                                RecordKind kind) {
+                                RecordKind kind, const Link& link) {
   auto record = std::make_shared<Record>();
   record->header = {.generation = generation,
                     .origin = generation,
@@ -211,8 +243,9 @@ RecordPtr RecordBuilder::Finish(uint64_t generation, uint64_t number,
                     .kind = kind,
                     .pieces = static_cast<uint32_t>(entries_.size())};
   if (value_.empty()) value_.resize(sizeof(RecordHeader));
-  std::memcpy(value_.data(), &record->header, sizeof(RecordHeader));
   for (const PieceEntry& entry : entries_) AppendStruct(entry, &value_);
+  record->header.pieces += AppendLink(link, &value_);
+  std::memcpy(value_.data(), &record->header, sizeof(RecordHeader));
   record->value = std::exchange(value_, {});
   record->loans = std::exchange(loans_, {});
   data_bytes_ = 0;

@@ -2,7 +2,8 @@
 //
 //   RecordHeader | the bytes of all pieces | a PieceEntry for each piece
 //
-// The table comes last, so that bytes are copied once, and lie together.
+// The table comes last, so that bytes are copied once, and lie together. It may
+// end with a Link.
 #ifndef WHALE_VOLUME_CORE_RECORD_H_
 #define WHALE_VOLUME_CORE_RECORD_H_
 
@@ -57,6 +58,14 @@ struct Loan {
   std::string_view data;
 };
 
+// Ties a record to its predecessor, because copies of a writer may each win
+// some slots. The numbers are the offsets of two empty pieces.
+struct Link {
+  uint64_t previous = 0;  // `own` of the predecessor; 0: it was stored before
+  uint64_t own = 0;       // random; 0: the record has no link
+};
+inline constexpr uint64_t kLinkBytes = 2 * sizeof(PieceEntry);
+
 // Immutable, so the threads that commit and fold can share it.
 struct Record {
   RecordHeader header{};
@@ -69,8 +78,13 @@ struct Record {
   std::vector<std::string_view> Parts() const;
   // In the order of the writes.
   void ForEachPiece(PieceVisitor visit) const;
+  Link link() const;
 };
 using RecordPtr = std::shared_ptr<const Record>;
+
+// Whether a copy of the writer has sent `record` after a record that lost its
+// slot. `before` is what that slot has now, or null.
+bool IsOfLosingCopy(const Record& record, const Record* before);
 
 // Returns null if `value` is no record.
 RecordPtr DecodeRecord(std::string value);
@@ -82,9 +96,9 @@ inline constexpr uint64_t kMinSlotBytes =
 
 // The value of a slot that has no record. `is_padded`: to kMinSlotBytes.
 std::string BlankSlot(uint64_t generation, bool is_padded = false);
-// What `record` is shortened to: a kFolded of at most `max_bytes`. Its ranges
-// tell an export that has missed the record which pages to read again.
-// REQUIRES: `max_bytes` holds a header and one entry.
+// What `record` is shortened to: a kFolded of at most `max_bytes`, with the
+// same link. Its ranges tell an export that has missed the record which pages
+// to read again. REQUIRES: `max_bytes` holds a header, one entry and a link.
 std::string FoldedSlot(const Record& record, uint64_t generation,
                        uint64_t max_bytes);
 
@@ -92,9 +106,8 @@ class RecordBuilder {
  public:
   // Copies the data, unless it `is_loan`.
   void Add(const Piece& piece, bool is_loan = false);
-  // Leaves space for one more entry, which the journal may add at the end.
   void Reserve(uint64_t bytes) {
-    value_.reserve(sizeof(RecordHeader) + bytes + sizeof(PieceEntry));
+    value_.reserve(sizeof(RecordHeader) + bytes + kLinkBytes);
   }
   // Builds the next record in this memory. REQUIRES: empty().
   void Reuse(std::string buffer) {
@@ -102,7 +115,8 @@ class RecordBuilder {
     value_.clear();
   }
   // Leaves the builder empty.
-  RecordPtr Finish(uint64_t generation, uint64_t number, RecordKind kind);
+  RecordPtr Finish(uint64_t generation, uint64_t number, RecordKind kind,
+                   const Link& link = {});
 
   bool empty() const { return entries_.empty(); }
   // Of data and table.

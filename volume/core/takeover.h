@@ -1,8 +1,8 @@
 // Makes this process the one writer of a name. It is also the recovery.
 //
 // 1. Raise the generation in the head. No earlier writer can fold any more.
-// 2. Read the records after the folded one, while numbers follow each other and
-//    generations do not fall.
+// 2. Read the records after the folded one, while numbers follow each other,
+//    generations do not fall, and links match.
 // 3. Write an empty record, the seal, into the first gap. The next commit of an
 //    earlier writer meets it. If that writer was faster, continue with step 2.
 // 4. Read the versions of the other slots, and fold up to the seal.
@@ -82,6 +82,7 @@ class Takeover {
   std::vector<Slot> unfolded_;
   uint64_t next_ = 0;            // number of the record that is looked for
   uint64_t min_generation_ = 0;  // that it may have
+  RecordPtr before_;             // what the slot before it has
   RecordPtr taken_;              // what its slot has, or is to get
   Pipeline pipeline_;
 };

@@ -304,7 +304,7 @@ class RandomUse {
   const Layout layout_{.name = "v",
                        .slots = 64,
                        .page_bytes = kSmallPage,
-                       .short_slot_bytes = 64,
+                       .short_slot_bytes = 96,
                        .min_listed_pages = 20};
   MemoryCluster cluster_;
   std::vector<std::unique_ptr<ThinWriter>> writers_;
