@@ -26,6 +26,7 @@
 #include "sim/failover/false_alarms.h"
 #include "sim/failover/holder_copies.h"
 #include "sim/failover/paused_hosts.h"
+#include "sim/failover/sleeping_writers.h"
 #include "sim/final_operations.h"
 #include "sim/follower.h"
 #include "sim/link_faults.h"
@@ -89,6 +90,8 @@ class Run {
     paused_hosts_ =
         std::make_unique<PausedHosts>(cluster_.get(), workload_.get(), seed);
     copies_ = std::make_unique<ClientCopies>(&world_, workload_.get(), seed);
+    sleepers_ = std::make_unique<SleepingWriters>(cluster_.get(),
+                                                  workload_.get(), seed);
     holders_ = std::make_unique<HolderCopies>(cluster_.get(), seed);
     lister_ = std::make_unique<Lister>(cluster_.get(), workload_.get(),
                                        &history_, seed);
@@ -183,6 +186,7 @@ class Run {
   std::unique_ptr<PausedHosts> paused_hosts_;
   std::unique_ptr<Reorderer> reorderer_;
   std::unique_ptr<ClientCopies> copies_;
+  std::unique_ptr<SleepingWriters> sleepers_;
   std::unique_ptr<HolderCopies> holders_;
   std::unique_ptr<Resizer> resizer_;
   std::unique_ptr<Routes> routes_;
@@ -451,6 +455,7 @@ bool Run::Safety() {
   if (options_.resizes_from > 0) resizer_->Start(options_.resizes_from);
   if (options_.copies_clients) {
     copies_->Start(options_.safety_ns);
+    sleepers_->Start(options_.safety_ns);
     holders_->Start(options_.safety_ns);
   }
   if (options_.with_lister) lister_->Start();
@@ -480,6 +485,7 @@ bool Run::Heal() {
   workload_->Stop();
   updater_->Stop();
   copies_->Stop();
+  sleepers_->Stop();
   holders_->Stop();
   if (bank_ != nullptr) bank_->Stop();
   if (splitter_ != nullptr) splitter_->Stop();
@@ -685,6 +691,11 @@ Report Run::Go() {
       FinalLists() && FinalScans() && FinalWrites() && LogsAreIdentical();
   // Clients' histories must be right also where liveness failed.
   if (healthy || report_.result == Result::kLiveness) Check();
+  if (report_.result == Result::kOk && options_.copies_clients) {
+    const std::string problem =
+        copies_->CheckConnections() + cluster_->Failure();
+    if (!problem.empty()) Fails(Result::kLiveness, problem + State());
+  }
   if (report_.result == Result::kOk && options_.has_old_pools) {
     const std::string problem = OldPools(cluster_.get()).Run();
     if (!problem.empty()) Fails(Result::kSafety, problem + State());

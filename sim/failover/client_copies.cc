@@ -3,7 +3,10 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "common/check.h"
+#include "common/hash.h"
 #include "common/rare_branch.h"
+#include "proto/shard_counts.h"
 
 namespace whale::sim {
 namespace {
@@ -41,6 +44,39 @@ void ClientCopies::TakeSnapshot() {
     world_->After(pause_ns,
                   [this, copy, key] { Put(copy, key, 1 + random_.Below(3)); });
   }
+}
+
+std::string ClientCopies::CheckConnections() {
+  WHALE_CHECK(is_stopped_);
+  const std::string& key = workload_->keys()[0];
+  ClientNode& original = workload_->client(workload_->AddIdleClient(0));
+  AwaitGet(original, {.key = key});
+  if (!original.can_be_copied()) return "";
+  const proto::ClusterMap map = original.core()->map();
+  const uint32_t shard = PlacementOf(map).ShardOf(key, HashKey(key)).value();
+  const client::Operation get{
+      .key = key, .replica = map.shards(static_cast<int>(shard)).members(0)};
+  const auto read_by_copy = [&] -> ClientNode& {
+    ClientNode& copy = workload_->client(workload_->AddIdleClient(0));
+    copy.BecomeCopyOf(original);
+    AwaitGet(copy, get);
+    return copy;
+  };
+  ClientNode& first = read_by_copy();
+  const uint64_t source = first.core()->SourceOf(shard);
+  read_by_copy();
+  AwaitGet(first, get);
+  if (first.core()->SourceOf(shard) == source ||
+      first.core()->map().version() != map.version()) {
+    return "";
+  }
+  return "a copy of a client has lost its connection to another copy";
+}
+
+void ClientCopies::AwaitGet(ClientNode& node, const client::Operation& get) {
+  bool is_done = false;
+  node.Submit(get, [&](const client::OperationResult&) { is_done = true; });
+  while (!is_done) world_->RunUntil(world_->now_ns() + kMillisecond);
 }
 
 void ClientCopies::Put(size_t position, size_t key, uint64_t count) {

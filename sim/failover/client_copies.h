@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "common/prng.h"
@@ -23,9 +24,13 @@ class ClientCopies {
   // Spreads the snapshots over so much time.
   void Start(int64_t duration_ns);
   void Stop() { is_stopped_ = true; }
+  // Lets two new copies of a client read in turn, and returns a problem if one
+  // loses its connection. REQUIRES: all faults have ended.
+  std::string CheckConnections();
 
  private:
   void TakeSnapshot();
+  void AwaitGet(ClientNode& node, const client::Operation& get);
   // Lets the client at `position` put so many values, one after the other.
   void Put(size_t position, size_t key, uint64_t count);
 
