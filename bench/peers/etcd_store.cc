@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/functional/any_invocable.h"
 #include "absl/strings/str_cat.h"
 #include "common/check.h"
 #include "proto/etcd.grpc.pb.h"
@@ -15,6 +16,7 @@ namespace whale::bench::peers {
 namespace {
 
 constexpr auto kTimeout = std::chrono::seconds(10);
+constexpr int kMaxReadTries = 3;
 
 absl::Status FromGrpc(const char* what, const grpc::Status& status) {
   if (status.ok()) return absl::OkStatus();
@@ -37,11 +39,17 @@ class EtcdStore final : public ycsb::Store {
   }
 
   void Read(std::string_view key, ReadDone done) override {
-    auto* call = new Get(std::move(done));
     etcdserverpb::RangeRequest request;
     request.set_key(std::string(key));
-    call->reader = kv_->AsyncRange(&call->context, request, &queue_);
-    call->reader->Finish(&call->response, &call->status, call);
+    Fetch(std::move(request),
+          [done = std::move(done)](
+              const grpc::Status& status,
+              etcdserverpb::RangeResponse& response) mutable {
+            if (!status.ok()) return done(FromGrpc("Range", status));
+            if (response.kvs().empty())
+              return done(absl::NotFoundError("no such key"));
+            done(std::move(*response.mutable_kvs(0)->mutable_value()));
+          });
   }
   void Write(std::string_view key, std::string_view value,
              WriteDone done) override {
@@ -53,13 +61,23 @@ class EtcdStore final : public ycsb::Store {
     call->reader->Finish(&call->response, &call->status, call);
   }
   void Scan(std::string_view start, uint64_t count, ScanDone done) override {
-    auto* call = new Range(std::move(done));
     etcdserverpb::RangeRequest request;
     request.set_key(std::string(start));
     request.set_range_end(range_end_);
     request.set_limit(static_cast<int64_t>(count));
-    call->reader = kv_->AsyncRange(&call->context, request, &queue_);
-    call->reader->Finish(&call->response, &call->status, call);
+    Fetch(
+        std::move(request), [done = std::move(done)](
+                                const grpc::Status& status,
+                                etcdserverpb::RangeResponse& response) mutable {
+          if (!status.ok()) return done(FromGrpc("Range", status));
+          std::vector<ycsb::Record> records;
+          records.reserve(response.kvs_size());
+          for (etcdserverpb::KeyValue& kv : *response.mutable_kvs()) {
+            records.push_back(
+                {std::move(*kv.mutable_key()), std::move(*kv.mutable_value())});
+          }
+          done(std::move(records));
+        });
   }
 
   size_t Poll(int64_t wait_ns) override {
@@ -102,41 +120,37 @@ class EtcdStore final : public ycsb::Store {
     std::unique_ptr<grpc::ClientAsyncResponseReader<etcdserverpb::PutResponse>>
         reader;
   };
-  struct Get final : Call {
-    explicit Get(ReadDone d) : done(std::move(d)) {}
-    void Done() override {
-      if (!status.ok()) {
-        done(FromGrpc("Range", status));
-      } else if (response.kvs().empty()) {
-        done(absl::NotFoundError("no such key"));
-      } else {
-        done(std::move(*response.mutable_kvs(0)->mutable_value()));
-      }
-    }
-    ReadDone done;
-    etcdserverpb::RangeResponse response;
-    std::unique_ptr<
-        grpc::ClientAsyncResponseReader<etcdserverpb::RangeResponse>>
-        reader;
-  };
+  using RangeDone = absl::AnyInvocable<void(const grpc::Status&,
+                                            etcdserverpb::RangeResponse&)>;
   struct Range final : Call {
-    explicit Range(ScanDone d) : done(std::move(d)) {}
+    // etcd refuses the reads that wait while its leader changes. Its own client
+    // repeats them.
     void Done() override {
-      if (!status.ok()) return done(FromGrpc("Range", status));
-      std::vector<ycsb::Record> records;
-      records.reserve(response.kvs_size());
-      for (etcdserverpb::KeyValue& kv : *response.mutable_kvs()) {
-        records.push_back(
-            {std::move(*kv.mutable_key()), std::move(*kv.mutable_value())});
+      if (status.error_code() == grpc::UNAVAILABLE && tries < kMaxReadTries) {
+        return store->Fetch(std::move(request), std::move(done), tries + 1);
       }
-      done(std::move(records));
+      done(status, response);
     }
-    ScanDone done;
+    EtcdStore* store = nullptr;
+    int tries = 0;
+    etcdserverpb::RangeRequest request;
+    RangeDone done;
     etcdserverpb::RangeResponse response;
     std::unique_ptr<
         grpc::ClientAsyncResponseReader<etcdserverpb::RangeResponse>>
         reader;
   };
+
+  void Fetch(etcdserverpb::RangeRequest request, RangeDone done,
+             int tries = 1) {
+    auto* call = new Range();
+    call->store = this;
+    call->tries = tries;
+    call->request = std::move(request);
+    call->done = std::move(done);
+    call->reader = kv_->AsyncRange(&call->context, call->request, &queue_);
+    call->reader->Finish(&call->response, &call->status, call);
+  }
 
   std::unique_ptr<etcdserverpb::KV::Stub> kv_;
   std::string range_end_;  // the first key after the prefix
