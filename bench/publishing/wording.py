@@ -11,7 +11,10 @@ HEADLINE_ROWS = {
     "puts/s, shared memory, 1 client":
         "Puts per second on the one-sided path, over shared memory, 1 client",
     "puts/s, on disk, 64 clients": "Puts per second, synced to disk, 64 clients, TLS",
-    "gets/s, in memory, 64 clients": "Gets per second, 64 clients, TLS",
+    "gets/s, in memory, 64 clients":
+        "Gets per second, 64 clients, TLS, with confirmed reads (the default in VMs)",
+    "gets/s, in memory, 64 clients, `--reads leased`":
+        "Gets per second, 64 clients, TLS, with `--reads leased`",
     "puts of 64 KiB on a full link: share of it for new values":
         "Throughput of puts of 64 KiB, as a fraction of a slow link's speed",
     "the primary crashes: pause of writes, s":
