@@ -61,9 +61,7 @@ void SlotShares::MakeAreas(
     const std::vector<std::unique_ptr<Replica>>& replicas) {
   logstore::Pool& pool = *runtime_->pool;
   for (const auto& replica : replicas) {
-    if (!replica->WantsArea() || !pool.CheckCanAddArea(replica->shard()).ok()) {
-      continue;
-    }
+    if (!replica->WantsArea()) continue;
     ShardId donor;
     uint32_t most_free = 0;
     for (const auto& other : replicas) {
@@ -72,7 +70,10 @@ void SlotShares::MakeAreas(
       most_free = free;
       donor = other->shard();
     }
-    if (most_free == 0) return;
+    if (most_free == 0 || !pool.CheckCanAddArea(replica->shard()).ok()) {
+      replica->OnAreaRefused();
+      continue;
+    }
     pool.AddArea(replica->shard(), donor);
     replica->OnArea();
   }

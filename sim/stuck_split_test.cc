@@ -11,7 +11,9 @@ namespace whale::sim::stuck_split_test {
 namespace {
 
 using ::testing::ElementsAre;
+using ::testing::HasSubstr;
 using ::testing::IsEmpty;
+using ::testing::Not;
 
 using StuckSplitTest = NetworkTest;
 
@@ -44,6 +46,22 @@ TEST_F(StuckSplitTest, ChildThatWaitsForSpaceIsNoPlannedPause) {
   EXPECT_THAT(Status().paused_as_planned(), IsEmpty());
   EXPECT_EQ(control::VerdictOf(Status()).cause(), "shards_stopped");
   EXPECT_EQ(Status().split().waits_for(), waits_for);
+  cluster_->set_report_filter(nullptr);
+}
+
+TEST_F(StuckSplitTest, PoolWithFreeSlotsDoesNotSayThatItWaitsForOne) {
+  Start(Usual());
+  ASSERT_TRUE(Serves());
+  cluster_->set_report_filter([](proto::ServerReport* report) {
+    EXPECT_THAT(report->note(), Not(HasSubstr("free slot")));
+  });
+  proto::SplitRequest request;
+  request.set_shards(2);
+  request.set_end_atomicity(true);
+  EXPECT_EQ(cluster_->coordinator().Split(request), absl::OkStatus());
+  Await(30 * kSecond, [this] {
+    return cluster_->store().state()->split().step() == proto::SPLIT_NAME;
+  });
   cluster_->set_report_filter(nullptr);
 }
 
