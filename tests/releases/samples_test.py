@@ -7,6 +7,7 @@ import base64
 import hashlib
 import json
 import lzma
+import re
 import shlex
 import shutil
 import subprocess
@@ -97,7 +98,8 @@ class SamplesTest(unittest.TestCase):
         earliest, latest = expiries(stored, before), expiries(stored, time.time())
         cluster.start()
         cluster.wait_until_served_by(1, 2, 3)
-        self.assertEqual(versions(cluster), {OLDEST_SPOKEN})
+        stored_version = int(re.match(r"format(\d+)", name)[1])
+        self.assertEqual(versions(cluster), {max(stored_version, OLDEST_SPOKEN)})
         before = time.time()
         dump = self.dump(cluster)
         after = time.time()
@@ -373,6 +375,9 @@ class SamplesTest(unittest.TestCase):
     def test_format21_keeps_its_policy_and_its_writes_if_a_disk_is_lost(self):
         self.lose_a_disk("format21-majority")
 
+    def test_format22_keeps_its_policy_and_its_writes_if_a_disk_is_lost(self):
+        self.lose_a_disk("format22-majority")
+
     def lose_a_disk(self, name):
         cluster = self.unpack(name)
         pool = cluster.pools()[1]
@@ -389,9 +394,11 @@ class SamplesTest(unittest.TestCase):
     def test_format21_is_served_after_a_large_batch_and_a_power_loss(self):
         self.serve_and_restore("format21-majority")
 
-    def open_store_sample(self):
+    def test_format22_is_served_after_a_large_batch_and_a_power_loss(self):
+        self.serve_and_restore("format22-majority")
+
+    def open_store_sample(self, name):
         """Returns the cluster, and what make_store_sample.py has noted."""
-        name = "format21-store"
         cluster, access = self.unpack(name), self.work / f"{name}-access"
         cluster.coordinator_flags += ["--tokens", access / "tokens"]
         cluster.server_flags += ["--token-file", access / "server.token"]
@@ -402,11 +409,17 @@ class SamplesTest(unittest.TestCase):
         return cluster, json.loads((self.work / f"{name}.json").read_text())
 
     def test_format21_hides_older_changes_from_its_new_token(self):
-        cluster, noted = self.open_store_sample()
+        self.hide_older_changes("format21-store")
+
+    def test_format22_hides_older_changes_from_its_new_token(self):
+        self.hide_older_changes("format22-store")
+
+    def hide_older_changes(self, name):
+        cluster, noted = self.open_store_sample(name)
         position = self.work / "position"
         position.write_text(noted["position"])
         new = ("--cluster", cluster.address, "--timeout", "60s",
-               "--token-file", self.work / "format21-store-access/new.token")
+               "--token-file", self.work / f"{name}-access/new.token")
         self.assertEqual(run(WHALE, "get", "password", *new).stdout, b"see the vault")
         refused = run(WHALE, "watch", "--position-file", position, *new, code=2)
         self.assertIn(b"older than this client's token", refused.stderr)
@@ -415,7 +428,13 @@ class SamplesTest(unittest.TestCase):
         wait_for("the old value", lambda: "password\tsecret" in cluster.log("watch"))
 
     def test_format21_keeps_its_plan_and_its_kept_pool(self):
-        cluster, noted = self.open_store_sample()
+        self.keep_plan_and_pool("format21-store")
+
+    def test_format22_keeps_its_plan_and_its_kept_pool(self):
+        self.keep_plan_and_pool("format22-store")
+
+    def keep_plan_and_pool(self, name):
+        cluster, noted = self.open_store_sample(name)
         self.assertEqual(cluster.status()["in_maintenance"], [3])
         guard = "--if-revision", noted["revision"]
         self.assertIn(b"was accepted before",
@@ -430,7 +449,7 @@ class SamplesTest(unittest.TestCase):
         cluster.start(1)
         cluster.tool("admin", "choose-branch", 0, 2, "--confirm")
         cluster.wait_until_served_by(1, 2, 3)
-        self.assert_has(self.dump(cluster), "format21-store")
+        self.assert_has(self.dump(cluster), name)
 
     def serve_and_restore(self, sample):
         backups = self.serve(sample, shards=1)
