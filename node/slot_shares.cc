@@ -70,12 +70,10 @@ void SlotShares::MakeAreas(
       most_free = free;
       donor = other->shard();
     }
-    if (most_free == 0 || !pool.CheckCanAddArea(replica->shard()).ok()) {
-      replica->OnAreaRefused();
-      continue;
+    if (most_free > 0 && pool.CheckCanAddArea(replica->shard()).ok()) {
+      pool.AddArea(replica->shard(), donor);
     }
-    pool.AddArea(replica->shard(), donor);
-    replica->OnArea();
+    replica->OnAreaSought();
   }
 }
 
