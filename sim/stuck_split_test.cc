@@ -59,9 +59,11 @@ TEST_F(StuckSplitTest, PoolWithFreeSlotsDoesNotSayThatItWaitsForOne) {
   request.set_shards(2);
   request.set_end_atomicity(true);
   EXPECT_EQ(cluster_->coordinator().Split(request), absl::OkStatus());
-  Await(30 * kSecond, [this] {
+  const auto is_naming = [this] {
     return cluster_->store().state()->split().step() == proto::SPLIT_NAME;
-  });
+  };
+  Await(30 * kSecond, is_naming);
+  EXPECT_TRUE(is_naming());
   cluster_->set_report_filter(nullptr);
 }
 
