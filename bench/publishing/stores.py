@@ -60,6 +60,9 @@ class Store:
         """Raises unless it has been the same system since its start."""
         if any(server.poll() is not None for server in self.servers):
             raise Failure("a server has exited")
+        if self.follow_leader():
+            raise Failure("the servers have elected another leader, so the clients have asked a "
+                          "follower; measure this table again on a calmer machine")
 
 
 def _access(lab: Lab, conditions: Conditions) -> Optional[Path]:
