@@ -11,6 +11,8 @@ from publishing.stores import Conditions, Store, Whale, valkey
 PAGES = {"links": "docs/replication.md", "headline": "README.md"}
 MBIT = 40  # so low that two cores are not the limit
 IN_FLIGHT = 64
+# A few hundred keys would spread so unevenly over the shards that their names decide the result.
+SPREAD_RECORDS = 3000
 X_OF_COLUMN = {"100 B": 100, "1,000 B": 1000, "16 KiB": 16 << 10, "64 KiB": 64 << 10}
 PLOT = Plot(f"Three replicas, links of {MBIT} Mbit/s", "size of a value",
             "utilization of one link", "bytes")
@@ -26,9 +28,10 @@ def utilization(lab: Lab, store: Store, size: int, seconds: float) -> float:
     link_bytes = store.conditions.mbit * 125_000
     is_whale = isinstance(store, Whale)
     copies = 1 if is_whale else store.conditions.replicas - 1  # only to choose the run's length
+    operations = lab.size(seconds, 0.1) * link_bytes / copies / (size + 200)
     # What is in flight at the end of a warm-up does not count, which matters for large values.
     return size / link_bytes * ycsb_rate(
-        lab, store, *puts(size, lab.size(seconds, 0.1) * link_bytes / copies / (size + 200)),
+        lab, store, *puts(size, operations, SPREAD_RECORDS),
         "--pipeline", IN_FLIGHT, *([] if is_whale else ["--gather"]),
         warm_up_ms=lab.size(1000, 0) if size <= 4096 else 0)
 
