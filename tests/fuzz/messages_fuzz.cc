@@ -7,6 +7,7 @@
 // and a client that behaves is answered.
 #include <cstring>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "common/check.h"
@@ -123,7 +124,8 @@ class Neighbour {
 class Session {
  public:
   explicit Session(uint8_t members)
-      : network_(&world_, Network()),
+      : is_alone_(members % 3 == 0),
+        network_(&world_, Network()),
         server_(&world_, &network_, ServerOptions(),
                 [](const proto::ServerReport&) {}),
         client_(&world_, &network_, 101),
@@ -166,6 +168,8 @@ class Session {
     WHALE_CHECK(good.connected());
     wire::Request get{};
     get.type = wire::RequestType::kGet;
+    // A linearizable read would wait for the peer, which confirms none.
+    get.flags = is_alone_ ? 0 : wire::kStaleRead;
     get.key_bytes = 1;
     get.epoch = kEpoch;
     good.Send(Bytes(get) + "k");
@@ -177,6 +181,13 @@ class Session {
   template <typename T>
   static std::string Bytes(const T& value) {
     return {reinterpret_cast<const char*>(&value), sizeof(value)};
+  }
+
+  // Returns a type of message from 1 to `last`.
+  template <typename Type>
+  static Type UpTo(Type last, Type any) {
+    return static_cast<Type>(1 + std::to_underlying(any) %
+                                     std::to_underlying(last));
   }
 
   void Turn() {
@@ -237,8 +248,7 @@ class Session {
   }
   void SendRequest(fuzz::Input& input) {
     auto request = input.Take<wire::Request>();
-    request.type =
-        static_cast<wire::RequestType>(1 + static_cast<int>(request.type) % 18);
+    request.type = UpTo(wire::RequestType::kSnapshot, request.type);
     request.shard = 0;
     request.unsettled = 0;
     request.epoch = kEpoch;
@@ -298,8 +308,7 @@ class Session {
   }
   void SendPeerMessage(fuzz::Input& input) {
     auto header = input.Take<wire::PeerHeader>();
-    header.type = static_cast<wire::PeerMessageType>(
-        1 + static_cast<int>(header.type) % 6);
+    header.type = UpTo(wire::PeerMessageType::kSynced, header.type);
     header.shard = 0;
     header.chunk = 0;
     if (header.epoch % 8 != 0) header.epoch = kEpoch;
@@ -322,6 +331,8 @@ class Session {
       case Type::kWake:
         if (!message.empty())
           message.resize(sizeof(wire::PieceHint) - sizeof(header));
+        break;
+      default:  // the input chooses the length
         break;
     }
     peer_.Send(Bytes(header) + message);
@@ -369,6 +380,7 @@ class Session {
     WHALE_CHECK(!tickets::RenewedClient(keys, request));
   }
 
+  const bool is_alone_;
   World world_{1};
   SimNetwork network_;
   ServerNode server_;
