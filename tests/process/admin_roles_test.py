@@ -87,12 +87,14 @@ class AdminRolesTest(TestCase):
 
         def outcome():
             try:
-                return "OK", str(send(request(**fields), metadata=metadata, timeout=120))
+                text = str(send(request(**fields), metadata=metadata, timeout=120))
             except grpc.RpcError as error:
                 # A new coordinator puts some calls off while it waits for further servers.
                 if error.code() == grpc.StatusCode.UNAVAILABLE:
                     return None
                 return error.code().name, error.details()
+            # A plan is not judged while the coordinator stores any change, also one of its own.
+            return None if name == "CheckPlan" and "it is being stored" in text else ("OK", text)
         return wait_for(f"a reply to {name}", outcome)
 
     def test_each_method_has_an_expectation(self):
