@@ -169,6 +169,7 @@ class InterfaceTest(unittest.TestCase):
   public int version();
   public java.util.Optional<java.time.Duration> ttl();
   public boolean isTyped();
+  public boolean isTtlKnown();
 }
 public final class whale.UnknownOutcomeException extends java.lang.Exception {
 }
