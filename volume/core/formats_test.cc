@@ -55,6 +55,20 @@ TEST(VolumeFormats, StoredBytesDoNotChange) {
       "0200000000000000"
       "0300000000000000"
       "0400000000000080");
+  builder.Add({.offset = 3, .bytes = 4});
+  const Link link{.previous = 7, .own = 8};
+  EXPECT_EQ(absl::BytesToHexString(
+                builder.Finish(5, 6, RecordKind::kLast, link)->value),
+            "0500000000000000"
+            "0500000000000000"
+            "0600000000000000"
+            "0200000003000000"
+            "0300000000000000"
+            "0400000000000080"
+            "0700000000000000"
+            "0000000000000080"
+            "0800000000000000"
+            "0000000000000080");
 }
 
 TEST(VolumeFormats, ServersTellLiveHeadsByTheirLength) {
