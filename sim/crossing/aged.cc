@@ -13,7 +13,6 @@ namespace {
 
 constexpr uint64_t kAgedSegmentBytes = 128 << 10;
 constexpr uint32_t kAgedSlots = 65;
-constexpr size_t kAgedValueBytes = 8000;
 constexpr int kPutsPerStep = 16;
 // Their records die young, so that the history has dead ones, too.
 constexpr size_t kHotKeys = 8;

@@ -8,6 +8,7 @@
 #ifndef WHALE_SIM_CROSSING_AGED_H_
 #define WHALE_SIM_CROSSING_AGED_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -16,6 +17,8 @@
 #include "sim/crossing/row.h"
 
 namespace whale::sim::crossing {
+
+inline constexpr size_t kAgedValueBytes = 8000;
 
 class Aging final : public Row {
  public:

@@ -225,6 +225,7 @@ Report RunAgedScenario(uint64_t seed, FILE* trace) {
   world.set_trace(trace);
   ClusterSetup setup = crossing::DrawSetup(seed);
   crossing::Aging::Adjust(&setup);
+  world.Trace(absl::StrCat("aged;", SettingsText(setup)));
   crossing::Stage stage(&world, setup);
   crossing::Admin admin(&stage);
   crossing::Form(stage, admin);
@@ -241,10 +242,10 @@ Report RunAgedScenario(uint64_t seed, FILE* trace) {
   return crossing::Play(stage, admin, rows, [&] {
     aging.Run();
     const crossing::Event& event = crossing::EventForAged(seed);
-    // A relayed value may be only at the primary and in the pool that is put
+    // A large value may be only at the primary and in the pool that is put
     // back. It is missing if the primary returns last, and that ends watches.
     if (std::string_view(event.name) == "old-pool" &&
-        setup.network.links.has_rate()) {
+        crossing::kAgedValueBytes > setup.by_value_max_bytes) {
       stage.judge().Begin(crossing::Excuse::kFeedGap);
     }
     crossing::Cross(event, nullptr, {stage, admin});
