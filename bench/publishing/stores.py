@@ -2,7 +2,7 @@
 import os
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Callable, Optional, Sequence
+from typing import Optional, Sequence
 
 from publishing.lab import Lab
 from support.cluster import SERVERS, Cluster
@@ -46,15 +46,18 @@ class Store:
     leader: int = 1  # the host that takes the writes; with several shards, those of shard 0
     ports: Sequence[int] = ()  # of hosts 1, 2, .., if each takes all requests
     socket: Optional[Path] = None  # a Unix socket that takes the same requests as the endpoint
-    find_leader: Optional[Callable[[], int]] = None  # if the servers elect it
+    voters: Optional[Etcd] = None  # the servers, if they elect the leader
+    elections: int = 0  # up to that of `leader`
     keys: int = field(default=0, init=False)  # that the driver has loaded
 
     def follow_leader(self) -> bool:
-        """Sends further requests to the current leader. Returns whether that has changed."""
-        if not self.find_leader or (leader := self.find_leader()) == self.leader:
+        """Sends further requests to the current leader. Returns whether it is newly elected."""
+        if not self.voters:
             return False
-        self.leader, self.endpoint["port"] = leader, self.ports[leader - 1]
-        return True
+        before = self.leader, self.elections
+        self.leader, self.elections = self.voters.leader() + 1, self.voters.elections()
+        self.endpoint["port"] = self.ports[self.leader - 1]
+        return (self.leader, self.elections) != before
 
     def check(self) -> None:
         """Raises unless it has been the same system since its start."""
@@ -183,7 +186,7 @@ def etcd(lab: Lab, conditions: Conditions) -> Store:
     leader = servers.leader()
     return Store(conditions, servers.members, _endpoint("etcd", servers.ports[leader], access),
                  network, disks, leader + 1, servers.ports,
-                 find_leader=lambda: servers.leader() + 1)
+                 voters=servers, elections=servers.elections())
 
 
 def floor(lab: Lab, conditions: Conditions, value_bytes: int, primaries: int) -> Store:

@@ -62,11 +62,16 @@ class Etcd(Processes):
     def leader(self) -> int:
         """Waits for one. All members must run."""
         return self.wait_for("etcd's leader", lambda: [
-            n for n in range(len(self.ports)) if self._leads(n)])[0]
+            n for n in range(len(self.ports)) if self._metric(n, "etcd_server_is_leader")])[0]
 
-    def _leads(self, member: int) -> bool:
+    def elections(self) -> int:
+        """Counts the leaders that the current one has known, including itself."""
+        return self._metric(self.leader(), "etcd_server_leader_changes_seen_total")
+
+    def _metric(self, member: int, name: str) -> int:
         with self._network.on(member + 1) if self._network else nullcontext():
-            return "\netcd_server_is_leader 1" in http_get(self._metrics[member], "/metrics")
+            text = http_get(self._metrics[member], "/metrics")
+        return int(text.split(f"\n{name} ")[1].split()[0])
 
 
 class Valkey(Processes):
