@@ -146,8 +146,13 @@ def commands(cluster: Cluster) -> Iterator[str]:
                   else cluster.tool(*words, "--json", code=None))
         yield from json_output(name, result.stdout)
     report = cluster.directory / "ycsb.json"
-    run(cluster.whale, "bench", "ycsb", "--cluster", cluster.address,
-        "--records", 100, "--operations", 200, "--json", report)
+
+    def has_counters() -> bool:  # a busy server may not send them in time
+        run(cluster.whale, "bench", "ycsb", "--cluster", cluster.address,
+            "--records", 100, "--operations", 200, "--json", report)
+        phases = json.loads(report.read_bytes())["phases"]
+        return any("primaries" in phase for phase in phases)
+    wait_for("the servers' counters", has_counters)
     yield from json_output("bench ycsb", report.read_bytes())
 
 
