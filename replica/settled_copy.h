@@ -30,7 +30,7 @@ size_t FillCopy(const ReplicaState& state, Lsn below, wire::CopyPosition* at,
 enum class CopyResult : uint8_t {
   kTaken,    // durable only after FinishCopy
   kDamaged,  // nothing was taken
-  kNoRoom,   // no slot is free: try again later, with the same records
+  kNoRoom,   // only the cleaner's slots are free: try the same records later
 };
 // Takes the records that FillCopy has written. `state` is that of a learner
 // whose run begins at the LSN below which they lie.

@@ -168,11 +168,30 @@ TEST_F(SettledCopyTest, FullPoolIsTriedAgain) {
   const size_t bytes =
       FillCopy(*source_.state_, below_, &position_, std::span(buffer_));
   const auto records = std::span(buffer_).first(bytes);
-  EXPECT_EQ(TakeCopy(records, &learner_), CopyResult::kNoRoom);
-  pool_.pool->Recycle(taken.front());
+  for (uint32_t free = 0; free <= logstore::kCleanerSlots; ++free) {
+    EXPECT_EQ(TakeCopy(records, &learner_), CopyResult::kNoRoom) << free;
+    pool_.pool->Recycle(taken[free]);
+  }
   EXPECT_EQ(TakeCopy(records, &learner_), CopyResult::kTaken);
   EXPECT_EQ(TakeCopy(records, &learner_), CopyResult::kTaken);  // once more
   EXPECT_GT(learner_.index.size(), 0u);
+}
+
+TEST_F(SettledCopyTest, SlotThatTheCleanerHasOpenedIsLeftToIt) {
+  ASSERT_TRUE(source_.Put("cleaned", "value"));
+  ASSERT_TRUE(source_.Put("copied", "value"));
+  Begin(Lsn(1 << 20));
+  while (pool_.pool->free_slots(TestStore::kShard) > logstore::kCleanerSlots) {
+    ASSERT_TRUE(pool_.pool->TakeSlot(TestStore::kShard));
+  }
+  const logstore::RecordHeader* const cleaned =
+      source_.state_->index.Find(HashKey("cleaned"), "cleaned");
+  bool damaged = false;
+  ASSERT_NE(learner_.settled.Append(*cleaned, Lsn(), &damaged), nullptr);
+  const size_t bytes =
+      FillCopy(*source_.state_, below_, &position_, std::span(buffer_));
+  EXPECT_EQ(TakeCopy(std::span(buffer_).first(bytes), &learner_),
+            CopyResult::kNoRoom);
 }
 
 }  // namespace
