@@ -64,6 +64,9 @@ class ScanMerge {
   // Returns each request once.
   std::optional<Ask> NextAsk();
   Outcome OnPage(Tag tag, std::string bytes);
+  // Leaves the rest to the next call, unless there is no entry yet.
+  // REQUIRES: !is_done().
+  void EndEarly();
 
   bool is_done() const { return is_done_; }
   // Complete once the merge is done, except for the values of `unfetched`.

@@ -70,6 +70,32 @@ TEST_F(ScansTest, TimeoutSaysHowFarTheSortingIs) {
   EXPECT_THAT(scanned->status().ToString(), HasSubstr("42 %"));
 }
 
+TEST_F(ScansTest, SlowScanReturnsWhatItHasAfterHalfOfItsTime) {
+  Connect();
+  const auto scanned = Scan({}, kSecond);
+  for (const char* key : {"a", "b"}) {
+    const SentRequest request = TakeOne();
+    Advance(300 * kMs);
+    Reply(request, Result::kOk, 0, ScanPageOf(kAll, {{.key = key}}, 0));
+  }
+  ASSERT_TRUE(scanned->ok());
+  EXPECT_THAT(KeysOf(**scanned), ElementsAre("a", "b"));
+  EXPECT_EQ((*scanned)->next, std::string("b\0", 2));
+  EXPECT_TRUE(Take().empty());
+}
+
+TEST_F(ScansTest, SlowScanWithoutEntriesGoesOn) {
+  Connect();
+  const auto scanned = Scan({}, kSecond);
+  const SentRequest request = TakeOne();
+  Advance(600 * kMs);
+  Reply(request, Result::kOk, 0, ScanPageOf(kAll, {}, 0, "dead"));
+  End(TakeOne(), {{.key = "live"}});
+  ASSERT_TRUE(scanned->ok());
+  EXPECT_THAT(KeysOf(**scanned), ElementsAre("live"));
+  EXPECT_EQ((*scanned)->next, "");
+}
+
 TEST_F(ScansTest, MemoryLimitFailsAtOnce) {
   Connect();
   const auto scanned = Scan();

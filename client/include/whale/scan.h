@@ -72,7 +72,8 @@ struct ScanEntry {
 };
 
 struct ScanResult {
-  // May be fewer than `limit` although more follow.
+  // May be fewer than `limit` although more follow, for example after half of
+  // the timeout.
   std::vector<ScanEntry> entries;
   // `start` of the call that continues this one; it never expires. Empty: the
   // range has no more keys.
