@@ -1,15 +1,18 @@
 // Writes the seeds of those fuzzers whose input is not text: a file or two for
 // each below a directory. `fuzz_seeds DIRECTORY`.
+#include <bit>
 #include <filesystem>
 #include <fstream>
 #include <iostream>
 #include <string>
+#include <utility>
 
 #include "common/version.h"
 #include "control/store/file_store.h"
 #include "logstore/metadata_record.h"
 #include "proto/get_bundle.h"
 #include "proto/peer_messages.h"
+#include "proto/snapshot.h"
 #include "proto/wire.h"
 #include "replica/cells.h"
 
@@ -81,6 +84,10 @@ std::string Request(wire::RequestType type, uint64_t number,
   request.value_bytes = 5;  // counts only with a buffer
   request.session = 1;      // the first of its client
   request.request = number;
+  if (type == wire::RequestType::kSnapshot) {
+    request.lifetime_ms = std::bit_cast<uint64_t>(
+        wire::SnapshotTerms{.shards = 1, .max_value_bytes = 1024});
+  }
   return Byte(1) + Bytes(request) + String(body) + Byte(7);
 }
 
@@ -99,6 +106,7 @@ std::string Client(uint8_t members) {
          Request(wire::RequestType::kEdit, 7, "hhi\1\1n\2-1r\1\1f") +
          Request(wire::RequestType::kSelect, 0, "h\1n\1f") +
          Request(wire::RequestType::kVoucher, 0, "") +
+         Request(wire::RequestType::kSnapshot, 0, "k", wire::kOfPrefix) +
          Request(wire::RequestType::kReadLog, 0, "");
 }
 
@@ -132,7 +140,8 @@ std::string Hello() {
 
 std::string Peers(uint8_t members) {
   std::string seed = Byte(members);
-  for (uint8_t type = 0; type < 6; ++type) {
+  constexpr auto kTypes = std::to_underlying(wire::PeerMessageType::kSynced);
+  for (uint8_t type = 0; type < kTypes; ++type) {
     wire::PeerHeader header{};
     header.type = wire::PeerMessageType{type};
     header.epoch = 1;
